@@ -1,9 +1,12 @@
 /* http_fuzz.c - what a stranger may send to the monitoring port: read whole, and in two pieces cut
  * anywhere, the answers are the same. The endpoints are replaced by one that reads its parameters
- * in all ways. The first byte says which port it is, the second where the cut is. */
+ * in all ways. The first byte says which port it is, the second where the cut is.
+ * Words: broker/monitor/http.c broker/monitor/endpoints.c */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/monitor/http.h"
+#include "store/base/logger.h"
 #include "tests/lib/step_env.h"
 
 #define SAID_BYTES (1u << 20)
@@ -126,6 +129,12 @@ static void gone(void *ctx)
     *(bool *)ctx = true;
 }
 
+/* Else each run says that it listens: gigabytes in half an hour. */
+static void only_fatal(enum logger_level level, const char *line)
+{
+    if (level == LOGGER_FTL) fprintf(stderr, "%s\n", line);
+}
+
 /* One connection from its start to its end. */
 static void
 connection(struct monitor *m, struct said *said, const uint8_t *at, size_t bytes, size_t cut)
@@ -151,6 +160,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
     static struct said whole, cut;
     static struct env *env;
     if (env == NULL) env = step_env_new(1);
+    logger_redirect(only_fatal);
     if (bytes < 2) return 0;
     const struct broker_options o = {.host = "",
                                      .http_base_path = (data[0] & 1) != 0 ? "/base" : NULL,

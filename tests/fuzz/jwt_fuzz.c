@@ -1,6 +1,7 @@
 /* jwt_fuzz.c - claims of operators, accounts, users and activations. The input is what stands in a
  * JWT's `nats` member, behind a byte that chooses whose; it is signed here with a key of its own,
- * so that the fuzzer gets past the signature. The whole input as a token is tried as well. */
+ * so that the fuzzer gets past the signature. The whole input as a token is tried as well.
+ * Words: broker/auth/claims*.c broker/auth/jwt.c */
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* parser_fuzz.c - what a client may say: read whole, and in two pieces cut anywhere, the operations
  * are the same, and so is what ends them. The first byte says which limits hold, the second where
- * the cut is. */
+ * the cut is.
+ * Words: broker/client/parser.c */
 #include <stdlib.h>
 #include <string.h>
 
