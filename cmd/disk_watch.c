@@ -13,7 +13,7 @@
 #define WATCH_NEAR_NS (5 * NS_PER_MS)
 #define FILL_NS_PER_BYTE 1     /* no disk takes more than 1 GB/s from us */
 #define TELL_NS (2 * NS_PER_S) /* said again while it is so */
-#define LOW_NS NS_PER_S
+#define URGE_NS NS_PER_S
 #define HEARD_NS (6 * NS_PER_S) /* what a peer said holds so long */
 /* Peers hear of it first, and clients are gone before they have waited for 5 s. */
 #define HANGS_NS (1500 * NS_PER_MS)
@@ -37,7 +37,7 @@ struct disk_watch {
     struct env_timer timer;
     uint64_t total, left; /* of the disk; left: less what is still to be written */
     bool critical, full, apart;
-    struct mono low_at;
+    struct mono urged_at;
     struct trouble troubles[DISK_TROUBLES];
 };
 
@@ -190,9 +190,11 @@ static void tick(struct env_timer *t)
     tell(d, DISK_LOW);
     tell(d, DISK_HANGS);
     decide(d);
-    if (!d->troubles[DISK_LOW].here || now - d->low_at.ns < LOW_NS) return;
-    d->low_at = (struct mono){now};
-    d->o.low(d->o.ctx);
+    bool low = d->troubles[DISK_LOW].here;
+    if (!(low || d->apart) || now - d->urged_at.ns < URGE_NS) return;
+    d->urged_at = (struct mono){now};
+    if (d->apart) d->o.apart(d->o.ctx, true);
+    if (low) d->o.low(d->o.ctx);
 }
 
 struct disk_watch *disk_watch_new(const struct disk_watch_options *o)

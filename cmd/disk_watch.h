@@ -4,7 +4,7 @@
  *             store, what is set aside, and anybody else's files all count
  *   low       free is below the reserve: publishes should stop
  *   critical  below a quarter of it: what is written may soon have to wait for room
- *   hangs     a write to the log takes seconds, as with storage behind a network
+ *   hangs     a write that somebody waits for takes seconds, as with storage behind a network
  *
  * Nodes tell each other when they are low, or hang (FRAME_DISK, on the control lane: u8 disk_trouble,
  * u8 whether it is so), and each refuses publishes when those who are not low are no majority of the
@@ -30,10 +30,11 @@ struct disk_watch_options {
     node_id self;
     size_t (*members)(void *ctx, struct group_member *out, size_t max);
     uint64_t (*unwritten)(void *ctx);   /* bytes that are still to be written */
-    uint64_t (*writing)(void *ctx);     /* ns that the oldest write to the log has taken */
+    uint64_t (*writing)(void *ctx);     /* ns that the slowest write is waited for */
     void (*full)(void *ctx, bool full); /* publishes are refused from now on; or taken again */
     void (*low)(void *ctx);             /* once a second while this node is low: make room */
-    void (*apart)(void *ctx, bool apart); /* the others had better serve; or this node may again */
+    /* The others had better serve, said once a second while it is so; or this node may again. */
+    void (*apart)(void *ctx, bool apart);
     void *ctx;
 };
 struct disk_watch *disk_watch_new(const struct disk_watch_options *o);

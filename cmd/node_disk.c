@@ -5,11 +5,11 @@
 #include "store/base/limits.h"
 
 #define FLUSH_SHARE 32 /* of the disk */
+#define FLUSH_NS (5 * NS_PER_S) /* so long apply may wait for a store that is only busy */
 
 struct node_disk {
     struct node_disk_options o;
     struct disk_watch *watch;
-    bool apart;
 };
 
 static uint64_t unwritten(void *ctx)
@@ -18,10 +18,12 @@ static uint64_t unwritten(void *ctx)
     return store_unwritten(d->o.store);
 }
 
+/* Nobody waits for the store's writes until its memory is full; then apply does. */
 static uint64_t writing(void *ctx)
 {
     struct node_disk *d = ctx;
-    return group_log_writing_ns(d->o.group);
+    uint64_t log = group_log_writing_ns(d->o.group), apply = group_apply_waiting_ns(d->o.group);
+    return apply > log + FLUSH_NS ? apply - FLUSH_NS : log;
 }
 
 static size_t members(void *ctx, struct group_member *out, size_t max)
@@ -36,20 +38,20 @@ static void full(void *ctx, bool now)
     broker_disk_full(d->o.broker, now);
 }
 
-/* What is deleted gives its room back with a flush. Leadership may have come back meanwhile. */
+/* What is deleted gives its room back with a flush. */
 static void low(void *ctx)
 {
     struct node_disk *d = ctx;
-    if (d->apart && group_leads(d->o.group)) group_handover(d->o.group, 0, NULL, NULL);
     quarantine_trim(d->o.quarantine);
     d->o.flush(d->o.ctx);
 }
 
+/* Not group_leads: who is elected while its store hangs never gets that far. */
 static void apart(void *ctx, bool now)
 {
     struct node_disk *d = ctx;
-    d->apart = now;
     broker_apart(d->o.broker, now);
+    if (now && group_leader(d->o.group) == d->o.self) group_handover(d->o.group, 0, NULL, NULL);
 }
 
 struct node_disk *node_disk_new(const struct node_disk_options *o)

@@ -522,6 +522,10 @@ uint64_t group_log_writing_ns(const struct group *g)
 {
     return io_oldest_write_ns(g);
 }
+uint64_t group_apply_waiting_ns(const struct group *g)
+{
+    return g->pump.pending.at == NULL ? 0 : env_mono(g->env).ns - g->pump.waits.ns;
+}
 
 const char *group_member_name(const struct group *g, const struct core_server *s)
 {

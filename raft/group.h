@@ -106,6 +106,8 @@ log_index group_log_first(const struct group *g); /* the oldest entry kept */
 uint64_t group_log_bytes(const struct group *g);
 /* How long the oldest write to the log has been under way; 0: none is. */
 uint64_t group_log_writing_ns(const struct group *g);
+/* How long the state machine has refused the next entry (E_AGAIN); 0: it doesn't. */
+uint64_t group_apply_waiting_ns(const struct group *g);
 /* By the names that they have now: one that was alone at first may have got another one since. */
 size_t group_members(const struct group *g, struct group_member *out, size_t max);
 /* The members as they were bootstrapped; 0: empty, or forgotten, since the log was trimmed behind

@@ -85,8 +85,9 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
     log_term term = log_term_at(g->log, i);
     CHECK(term != 0);
     struct slice payload = p->pending;
+    bool again = payload.at != NULL;
     p->pending = (struct slice){0};
-    int rc = payload.at != NULL ? 0 : fetch_get(&p->fetch, i, term, limit, &payload);
+    int rc = again ? 0 : fetch_get(&p->fetch, i, term, limit, &payload);
     if (rc == E_AGAIN) return rc;
     if (rc != 0) FATAL(EXIT_BUG, "the payload of %llu is gone", (unsigned long long)i);
     if (log_type_at(g->log, i) == LOG_COMMAND) {
@@ -94,6 +95,7 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
         if (rc == E_AGAIN) {
             p->pending = payload;
             p->refused = true;
+            if (!again) p->waits = env_mono(g->env);
             return rc;
         }
     } else {

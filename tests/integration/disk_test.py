@@ -207,3 +207,21 @@ def one_hangs_then_all(nodes, own):
 
 def test_clients_leave_a_node_whose_disk_hangs_while_others_go_on(env):
     on_disks(env, disks.HangingDisk, one_hangs_then_all)
+
+
+def the_leaders_store_hangs(nodes, own):
+    make(nodes[0], max_msgs=10)
+    name = nodes[0].client().api("STREAM.INFO.S")["cluster"]["leader"]
+    leader, disk = next(pair for pair in zip(nodes, own) if pair[0].name == name)
+    client, body = next(n for n in nodes if n is not leader).client(), "x" * 1000000
+    disk.freeze()
+    for _ in range(500):  # more than it keeps in memory, and appends without applying it
+        eventually(lambda: client.js_pub("s.p", body, 30), 25, "an ack")  # what waited for long is refused
+    assert client.api("STREAM.INFO.S")["cluster"]["leader"] != name
+    disk.thaw()
+    eventually(lambda: leader.client().api("STREAM.INFO.S")["state"]["last_seq"] == 500, 60, "that it has all")
+
+
+def test_a_leader_whose_store_hangs_hands_over_though_its_log_is_written(env):
+    on_disks(env, lambda store: disks.HangingDisk(os.path.join(store, "jetstream", "data"), image=store + ".img"),
+             the_leaders_store_hangs)
