@@ -54,6 +54,11 @@ static void flush_durable(void *ctx, struct store_at at)
     group_sm_durable(n->group, at.index, at.term);
     group_sm_ready(n->group);
 }
+static void store_ready(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->group != NULL) group_sm_ready(n->group);
+}
 static void flush_checkpoint(void *ctx)
 {
     struct node *n = ctx;
@@ -86,6 +91,7 @@ static int sm_apply(void *ctx, log_index index, log_term term, struct slice payl
         node_flush_start(&n->flush);
         return E_AGAIN;
     }
+    if (store_reading(n->store)) return E_AGAIN;
     state_apply(n->state, index, term, payload);
     store_applied(n->store, (struct store_at){.index = index, .term = term}, payload.bytes);
     if (store_flush_due(n->store)) node_flush_start(&n->flush);
@@ -261,7 +267,8 @@ static int open_state(struct node *n, const char *data_dir)
         LOG(ERR, "store in %s: %s", data_dir, err_text(rc));
     }
     if (rc != 0) return rc;
-    struct store_options so = {.env = n->o.env, .kv = kv, .budget_bytes = budget};
+    struct store_options so = {
+        .env = n->o.env, .kv = kv, .budget_bytes = budget, .ready = store_ready, .ctx = n};
     /* The log goes only as far as the state is durable. */
     if (n->o.disk_reserve != 0) so.flush_bytes = node_disk_flush_bytes(n->o.env, data_dir);
     if (n->o.log_bytes_max != 0 && n->o.log_bytes_max / 4 < FLUSH_BYTES)

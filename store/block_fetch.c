@@ -6,6 +6,11 @@
 #include "store/store_types.h"
 
 #define UNDER_WAY_MAX 64u /* each pins a block */
+/* A window is refilled when a quarter is gone, and apply waits while half of it is under way: what
+ * is left is as much as one entry evicts. */
+#define WINDOW_BYTES_MAX (4 * LIMIT_BATCH_BYTES)
+#define WINDOW_BYTES_MIN (2 * BLOCK_BYTES)
+#define WINDOW_FAST_NS NS_PER_S /* refilled sooner it doubles, else it is halved */
 
 struct block_fetch {
     struct env_job job;
@@ -13,6 +18,7 @@ struct block_fetch {
     struct store *store;
     struct cached_block *block; /* NULL when it couldn't be read */
     uint64_t number;
+    uint64_t ahead_bytes; /* 0: for a cursor */
 };
 
 static void fetch_run(struct env_job *job)
@@ -26,8 +32,11 @@ static void fetch_done(struct env_job *job)
     struct block_fetch *f = CONTAINER_OF(job, struct block_fetch, job);
     struct block_fetches *all = &f->store->fetches;
     uint64_t number = f->number;
+    bool behind = block_fetch_behind(f->store);
     list_remove(&f->node);
-    all->count--;
+    all->count -= f->ahead_bytes == 0;
+    all->ahead_bytes -= f->ahead_bytes;
+    if (behind && !block_fetch_behind(f->store) && all->ready != NULL) all->ready(all->ready_ctx);
     if (f->block == NULL)
         all->failed = number;
     else
@@ -55,25 +64,76 @@ void block_fetch_close(struct store *s)
     }
 }
 
-static bool under_way(const struct block_fetches *all, uint64_t number)
+static bool there_or_under_way(const struct store *s, uint64_t number)
 {
-    LIST_FOREACH (n, &all->under_way) {
+    if (block_cache_has(&s->blocks, number)) return true;
+    LIST_FOREACH (n, &s->fetches.under_way) {
         if (CONTAINER_OF(n, struct block_fetch, node)->number == number) return true;
     }
     return false;
 }
 
-bool block_fetch_start(struct store *s, uint64_t number)
+static void fetch(struct store *s, uint64_t number, uint64_t ahead_bytes)
 {
     struct block_fetches *all = &s->fetches;
-    if (block_cache_has(&s->blocks, number) || under_way(all, number)) return true;
-    if (all->count == UNDER_WAY_MAX) return false;
     struct block_fetch *f = check_alloc(sizeof *f);
     f->job = (struct env_job){.run = fetch_run, .done = fetch_done};
     f->store = s;
     f->number = number;
+    f->ahead_bytes = ahead_bytes;
     list_push_back(&all->under_way, &f->node);
-    all->count++;
+    all->count += ahead_bytes == 0;
+    all->ahead_bytes += ahead_bytes;
     env_submit(s->env, all->readers[number % BLOCK_FETCH_READERS], &f->job);
+}
+
+bool block_fetch_start(struct store *s, uint64_t number)
+{
+    if (there_or_under_way(s, number)) return true;
+    if (s->fetches.count == UNDER_WAY_MAX) return false;
+    fetch(s, number, 0);
     return true;
+}
+
+/* ---- ahead of removals ---- */
+
+static uint64_t window_bytes_max(const struct store *s)
+{
+    uint64_t bytes = s->blocks.bytes_max / 4;
+    if (bytes < WINDOW_BYTES_MIN) return WINDOW_BYTES_MIN;
+    return bytes < WINDOW_BYTES_MAX ? bytes : WINDOW_BYTES_MAX;
+}
+
+/* Thousands of streams that lose a message now and then mustn't have megabytes read for each. */
+static void window_resize(const struct store *s, struct block_window *w)
+{
+    struct mono now = env_mono(s->env);
+    w->bytes = now.ns - w->filled.ns < WINDOW_FAST_NS ? w->bytes * 2 : w->bytes / 2;
+    w->filled = now;
+    if (w->bytes < WINDOW_BYTES_MIN) w->bytes = WINDOW_BYTES_MIN;
+    if (w->bytes > window_bytes_max(s)) w->bytes = window_bytes_max(s);
+}
+
+void block_fetch_front(struct store_stream *ss)
+{
+    struct store *s = ss->store;
+    struct block_window *w = &ss->window;
+    struct map_at at;
+    if (ss->first < w->refill || s->fetches.ahead_bytes > window_bytes_max(s)) return;
+    window_resize(s, w);
+    stream_seq next = ss->first;
+    for (uint64_t bytes = 0; bytes < w->bytes && block_map_next(ss, next, &at);) {
+        const struct leaf_entry *e = block_map_entry(&at);
+        uint64_t cost = e->bytes < BLOCK_BYTES ? BLOCK_BYTES : e->bytes; /* a read is a read */
+        next = leaf_entry_last(e) + 1;
+        if (bytes < w->bytes / 4) w->refill = next;
+        bytes += cost;
+        if (tail_find(&s->tail, e->number) != NULL || damage_known(s, e->number)) continue;
+        if (!there_or_under_way(s, e->number)) fetch(s, e->number, cost);
+    }
+}
+
+bool block_fetch_behind(const struct store *s)
+{
+    return s->fetches.ahead_bytes > window_bytes_max(s) / 2;
 }

@@ -127,6 +127,8 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     set_limits(s, o);
     s->worker = s->env->ops->worker_new(s->env, "store");
     block_fetch_init(s);
+    s->fetches.ready = o->ready;
+    s->fetches.ready_ctx = o->ctx;
     s->writer = store_writer_new(s->kv);
     s->applied_when = env_mono(s->env);
     int rc = load(s);
@@ -238,6 +240,11 @@ bool store_busy(const struct store *s)
 {
     if (s->tail.queue_bytes + s->writing_bytes > s->queue_bytes_max) return true;
     return s->pages.dirty_bytes + s->pages.frozen_bytes > s->pages.bytes_max;
+}
+
+bool store_reading(const struct store *s)
+{
+    return block_fetch_behind(s);
 }
 
 void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes)

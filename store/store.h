@@ -25,6 +25,8 @@ struct store_options {
     struct kv *kv;               /* opened by the caller; closed by store_close, also when opening fails */
     uint64_t budget_bytes;       /* pages, tail, caches */
     uint64_t flush_bytes;        /* log bytes after which a state flush is due; default 128 MiB */
+    void (*ready)(void *ctx);    /* store_reading is over; must not call the store. May be NULL */
+    void *ctx;
 };
 
 /* What the store is at, from its durable meta row; all zero when it is new. */
@@ -64,6 +66,9 @@ bool store_flush_useful(const struct store *s);
 /* About how many bytes the next flush writes. */
 uint64_t store_unwritten(const struct store *s);
 bool store_busy(const struct store *s); /* memory budget is full: hold publishers back */
+/* Blocks that removals will need are still being read: an entry that is applied now may hold the
+ * loop up for the disk. store_options.ready follows. */
+bool store_reading(const struct store *s);
 /* Told after each applied entry, for store_flush_due. */
 void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes);
 

@@ -56,10 +56,11 @@ static void find_last(struct store_stream *ss, const struct victim *v, stream_se
     store_cursor_close(&c);
 }
 
-/* The stream's first moves on to what lives. */
-static void settle_first(struct store_stream *ss, stream_seq from)
+/* The stream's first moves on to what lives. cold: what went was read from KV_DATA. */
+static void settle_first(struct store_stream *ss, stream_seq from, bool cold)
 {
     ss->first = ss->msgs == 0 ? ss->last + 1 : store_read_next_live(ss, from);
+    if (cold && ss->msgs != 0) block_fetch_front(ss);
     store_dirty(ss);
 }
 
@@ -71,7 +72,9 @@ int store_remove(struct store_stream *ss, stream_seq seq)
     if (seq < ss->first || seq > ss->last) return E_NOTFOUND;
     if (!store_read_place(ss, seq, &p) || seq < p.first) return E_NOTFOUND;
     if (store_read_live(ss, &p, seq) != seq) return E_NOTFOUND;
-    if (subjects_hinted(ss, seq, p.tail == NULL, &v.bytes)) {
+    bool hinted = subjects_hinted(ss, seq, p.tail == NULL, &v.bytes);
+    bool cold = !hinted && p.tail == NULL;
+    if (hinted) {
         v.subject = subjects_hint_text(&ss->hint);
         v.hash = ss->hint.hash;
     } else {
@@ -91,7 +94,7 @@ int store_remove(struct store_stream *ss, stream_seq seq)
         p.tail->live_bytes -= v.bytes;
     }
     if (find) find_last(ss, &v, seq - 1);
-    if (seq == ss->first) settle_first(ss, seq + 1);
+    if (seq == ss->first) settle_first(ss, seq + 1, cold);
     store_dirty(ss);
     return 0;
 }
@@ -189,11 +192,13 @@ uint64_t store_remove_below(struct store_stream *ss,
     if (seq > ss->last) seq = ss->last + 1;
     if (seq <= ss->first || before == 0) return 0;
     struct front f = {.ss = ss, .below = seq, .removed = removed, .ctx = ctx};
+    bool cold = false;
     if (seq > ss->last && removed == NULL) {
         clear(ss);
     } else {
         struct place p;
         while (ss->first < seq && store_read_place(ss, ss->first, &p) && p.first < seq) {
+            cold = p.tail == NULL;
             if (p.open) {
                 front_open(&f, &p);
             } else {
@@ -202,6 +207,6 @@ uint64_t store_remove_below(struct store_stream *ss,
             pages_trim(&ss->store->pages);
         }
     }
-    settle_first(ss, ss->first < seq ? seq : ss->first);
+    settle_first(ss, ss->first < seq ? seq : ss->first, cold);
     return before - ss->msgs;
 }

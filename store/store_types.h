@@ -69,6 +69,7 @@ struct store_stream {
     struct subject_hint hint;
     struct tail_block *open; /* NULL: no message since the last was sealed */
     struct store_cursor own; /* where removals read */
+    struct block_window window;
 };
 
 /* Lazily known, hence apart from a const stream. */
