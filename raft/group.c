@@ -18,7 +18,7 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
-#define LOG_BYTES_DEFAULT GIB(10)
+#define LOG_BYTES_DEFAULT GIB(16) /* 7/8 of it, which stay, are over ten minutes at 20 MB/s */
 #define CHECK_NS (1 * NS_PER_S)
 #define ABSENT_NS (600 * NS_PER_S)
 

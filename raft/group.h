@@ -49,7 +49,7 @@ struct group_options {
     const char *name;  /* this server's; NULL: as the configuration has it */
     struct sm sm;
     struct transport transport;
-    uint64_t log_bytes_max; /* while a member is away; default min(10 GiB, 20 % of the disk) */
+    uint64_t log_bytes_max; /* while a member is away; default min(16 GiB, 20 % of the disk) */
     uint64_t cache_bytes;
     uint64_t absent_ns; /* group_absent; default ten minutes */
     struct group_catchup catchup;

@@ -47,7 +47,7 @@ log_term log_term_at(const struct log *l,
 enum log_type log_type_at(const struct log *l, log_index i);
 uint32_t log_bytes_at(const struct log *l, log_index i);
 struct log_vote log_vote(const struct log *l);
-uint64_t log_total_bytes(const struct log *l); /* on disk, retained entries */
+uint64_t log_total_bytes(const struct log *l); /* of retained entries, before they are packed */
 bool log_idle(const struct log *l);            /* nothing queued or in flight */
 
 /* Appends at last + 1; takes over the reference of payload. */
