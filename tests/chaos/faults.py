@@ -138,7 +138,8 @@ def truncate(rng, _, path):
 # ---- members ----
 
 def churn(rng, nodes):
-    """One loses its disk, or is removed first; meanwhile something else may befall another. It joins as somebody new."""
+    """One loses its disk, or is removed first; it joins as somebody new. Before that or in the middle of it, something
+    else may befall another."""
     node, other = rng.sample(list(nodes), 2)
     if rng.random() < 0.5:
         servers.eventually(lambda: nodes.remove(node), 30, f"the removal of {node.name}")
@@ -146,12 +147,14 @@ def churn(rng, nodes):
     node.wipe()
     also = rng.choice((None, kill_one, pause_one))
     also = also and also(nodes, other)
-    next(also) if also else None
-    time.sleep(rng.choice((0.0, 0.5, 2.0)))
-    nodes.revive([node])
+    for step in rng.sample((lambda: node.start(wait=False), lambda: also and next(also)), 2):
+        time.sleep(2.5 * rng.random() ** 3)
+        step()
     yield
     if also:
         go_on(also)
+    nodes.note("start", [node])
+    nodes.wait_ready([node])
 
 
 def kill_one(nodes, node):

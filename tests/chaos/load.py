@@ -80,7 +80,7 @@ class Worker(threading.Thread):
             time.sleep(0.01)
         except (NatsError, OSError):
             self.leave()
-            time.sleep(0.02)
+            time.sleep(0.05)
 
     def enter(self):
         if self.client is not None and self.at is not self.home and self.home.name not in self.nodes.meant:
@@ -269,9 +269,9 @@ class Member(Puller):
 
 
 class Load:
-    def __init__(self, nodes, seed):
+    def __init__(self, nodes, seed, share):
         at = list(nodes) * 4
-        rate = 0.012
+        rate = 0.012 / share
         self.pinned = [Publisher(nodes, n, f"p{i}", seed, "THREE", rate) for i, n in enumerate(nodes)]
         self.others = [Publisher(nodes, at[0], "q0", seed, "ONE", rate),
                        Publisher(nodes, at[1], "q1", seed, "MEMORY", rate * 3),
@@ -301,5 +301,5 @@ class Load:
     def ops(self):
         return [op for w in self.writers for op in w.ops]
 
-    def acked(self):
-        return sum(1 for w in self.pinned for op in w.ops if op["res"] == "ok")
+    def acked_since(self, t):
+        return any(op["res"] == "ok" and op["t1"] > t for w in self.pinned for op in w.ops[-10:])

@@ -16,6 +16,7 @@ import servers
 
 # fault: (bytes, how it is mounted). commit=600: the file system writes what it must, hardly anything by its own timer.
 IMAGES = {"power-loss": (2 << 30, "loop,commit=600"), "fill": (256 << 20, "loop")}
+IMAGES["power-all"] = IMAGES["power-loss"]
 ACCOUNTS = """
 accounts { SYS { users [ {user: sys, password: sys} ] }, A { users [ {user: a, password: a} ], jetstream: enabled } }
 system_account: SYS
@@ -102,10 +103,13 @@ class Nodes:
         which = self.all if which is None else which
         for node in which:
             node.start(wait=False)
+        self.wait_ready(which)
+        return self
+
+    def wait_ready(self, which):
         for node in which:
             node.wait_ready()
             self.meant.discard(node.name)
-        return self
 
     def up(self):
         return [n for n in self.all if n.name not in self.meant]
@@ -237,7 +241,7 @@ class Nodes:
             if self.look_for_deaths():
                 raise AssertionError(self.deaths[-1])
             return self.healed(stream)
-        servers.eventually(healed, timeout, "that all nodes are up to date")
+        servers.eventually(healed, timeout, "that all nodes are up to date", every=0.1)
         return time.monotonic() - start
 
     def close(self):

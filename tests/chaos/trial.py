@@ -60,9 +60,10 @@ def report(what, nodes, workers, started, slowest, sizes):
               f"longest {again[-1] * 1000:.0f} ms", flush=True)
 
 
-def one_run(nodes, folder, what, seed, act, always=True, keep=False):
+def one_run(nodes, folder, what, seed, act, always=True, keep=False, share=1.0):
     """Findings of one run; none is a pass. act(nodes, workers, findings) does all harm, leaves all well, and returns the
-    seconds that this took at most. always: a request fails only at a node that something is done to."""
+    seconds that this took at most. always: a request fails only at a node that something is done to. share: of the
+    usual load."""
     findings, started = check.Findings(), time.monotonic()
     slowest, sizes, workers = 0.0, {}, None
     try:
@@ -70,7 +71,7 @@ def one_run(nodes, folder, what, seed, act, always=True, keep=False):
         for node in nodes:
             servers.wait_jetstream(node)
         load.set_up(nodes)
-        workers = load.Load(nodes, seed)
+        workers = load.Load(nodes, seed, share)
         workers.start()
         slowest = act(nodes, workers, findings)
         time.sleep(1)

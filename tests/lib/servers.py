@@ -149,7 +149,7 @@ def wait_jetstream(node, timeout=30.0):
     return eventually(answers, timeout, f"{node.name}'s JetStream")
 
 
-def eventually(condition, timeout=10.0, what="the condition"):
+def eventually(condition, timeout=10.0, what="the condition", every=0.02):
     """Repeats until the condition is true; errors of the client count as not yet. Returns its value."""
     end, last = time.monotonic() + timeout, None
     while True:
@@ -162,4 +162,4 @@ def eventually(condition, timeout=10.0, what="the condition"):
             last = e
         if time.monotonic() > end:
             raise AssertionError(f"{what} didn't come within {timeout} s; last: {last!r}")
-        time.sleep(0.02)
+        time.sleep(every)
