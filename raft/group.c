@@ -224,6 +224,7 @@ static void tick(struct env_timer *t)
     group_after(g);
     guard_contact_send(g);
     guard_grey(g);
+    guard_replay(g);
     membership_tick(g);
     clock_tick(g);
     once_a_second(g, now_ns);

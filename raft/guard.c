@@ -12,6 +12,7 @@
 #define HINT_MS_MIN 2u
 #define HINT_MS_MAX 60u
 #define GREY_HANDOVER_NS (1 * NS_PER_S)
+#define REPLAY_NS (500 * NS_PER_MS)
 #define GREY_SILENT_NS (5 * NS_PER_S)
 
 /* ---- persistence ---- */
@@ -431,4 +432,19 @@ void guard_grey(struct group *g)
     LOG_CODE(WRN, LOG_DISK,
              "Raft log: a write hangs for more than a second; handing leadership over");
     if (!g->handover.active) handover_start(g, 0, NULL, NULL);
+}
+
+/* Elections go by the log, not by what is applied. One that has just come back has the whole log and
+ * minutes of it still to apply: it wins, and serves nobody until it is through, though the others
+ * could at once. Where all replay, leadership goes round until it finds one that has finished. */
+void guard_replay(struct group *g)
+{
+    struct guard *gd = &g->guard;
+    struct mono now = env_mono(g->env);
+    if (!gd->leading || g->committed < gd->barrier || g->pump.index >= gd->barrier) {
+        gd->replays.ns = 0;
+        return;
+    }
+    if (gd->replays.ns == 0) gd->replays = now;
+    if (now.ns - gd->replays.ns > REPLAY_NS) handover_start(g, 0, NULL, NULL);
 }

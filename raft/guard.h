@@ -20,6 +20,7 @@ struct guard {
     node_id late_from;
     struct rpc late_message;
     bool behind; /* our disk is slow: leadership was offered to others */
+    struct mono replays; /* since when only its own apply keeps this leader from serving; 0: not */
 };
 /* An AppendEntries on its way to the core; the checks cut it down. */
 struct incoming {
@@ -67,4 +68,5 @@ void guard_leadership(struct group *g);      /* notices that it was gained or lo
 void guard_contact_send(struct group *g);
 void guard_contact(struct group *g, struct peer *p, const struct rpc *m);
 void guard_grey(struct group *g);
+void guard_replay(struct group *g);
 bool guard_silent(const struct group *g); /* as leader: nothing goes to the followers */

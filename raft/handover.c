@@ -48,10 +48,12 @@ static void transfer_done(struct raft_transfer *req)
     free(req);
 }
 
-/* Who has all that we have; someone else than the last one, if there is. any: somebody may yet. */
+/* Who has all that we have; someone else than the last one, if there is. By chance: two that
+ * can't serve would else choose each other for ever. any: somebody may yet. */
 static node_id candidate(struct group *g, bool *any)
 {
     node_id best = 0;
+    unsigned others = 0;
     *any = false;
     LIST_FOREACH (n, &g->peers) {
         struct peer *p = CONTAINER_OF(n, struct peer, node);
@@ -61,7 +63,8 @@ static node_id candidate(struct group *g, bool *any)
         if (!p->up || refills) continue; /* that one would only hand over again */
         *any = true;
         if (p->acked < core_peek_last(g->raft)) continue;
-        if (best == 0 || best == g->handover.tried) best = p->id;
+        bool chosen = p->id == g->handover.tried ? best == 0 : env_random(g->env) % ++others == 0;
+        if (chosen) best = p->id;
     }
     return best;
 }

@@ -295,6 +295,27 @@ static void leader_whose_disk_hangs_falls_silent_when_nobody_takes_over(void **s
     leader_whose_disk_hangs_is_replaced(w);
 }
 
+static bool watched_is_elected(struct raft_world *w)
+{
+    return group_leader(w->n[w->watched].group) == w->n[w->watched].id;
+}
+
+static void who_is_elected_with_much_to_apply_hands_over(void **state)
+{
+    struct raft_world *w = *state;
+    unsigned leader = settled(w), slow = leader % 3 + 1;
+    w->n[slow].toy.refuse = 1;
+    raft_world_propose(w, leader, 7);
+    raft_world_wait_acked(w, 1);
+    w->watched = slow;
+    group_handover(w->n[leader].group, w->n[w->watched].id, NULL, NULL);
+    raft_world_wait(w, watched_is_elected, "its election");
+    raft_world_propose(w, leader, 8);
+    raft_world_wait(w, somebody_else_leads, "a leader that serves");
+    group_sm_ready(w->n[w->watched].group);
+    raft_world_wait(w, raft_world_all_equal, "equal");
+}
+
 /* ---- MATCH ---- */
 
 static bool has_more_than_is_durable(struct raft_world *w)
@@ -564,6 +585,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_restarted_keeps_the_log_of_who_is_away, three, end),
         cmocka_unit_test_setup_teardown(who_is_slow_finds_its_log_at_followers_too, three, end),
         cmocka_unit_test_setup_teardown(large_entry_is_not_sent_at_each_heartbeat, three, end),
+        cmocka_unit_test_setup_teardown(who_is_elected_with_much_to_apply_hands_over, three, end),
         cmocka_unit_test_setup_teardown(who_asks_for_an_index_is_told_one, three, end),
         cmocka_unit_test_setup_teardown(who_asked_on_a_connection_that_ended_is_not, three, end),
         cmocka_unit_test_setup_teardown(numbers_of_reads_are_new_after_a_restart, three, end),
