@@ -128,6 +128,8 @@ void block_fetch_front(struct store_stream *ss)
         next = leaf_entry_last(e) + 1;
         if (bytes < w->bytes / 4) w->refill = next;
         bytes += cost;
+        if (next <= w->end) continue;
+        w->end = next;
         if (tail_find(&s->tail, e->number) != NULL || damage_known(s, e->number)) continue;
         if (!there_or_under_way(s, e->number)) fetch(s, e->number, cost);
     }

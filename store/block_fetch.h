@@ -25,6 +25,7 @@ struct block_fetches {
 /* How far a stream's front is read ahead. */
 struct block_window {
     uint64_t bytes;
+    stream_seq end;    /* once is enough: what the cache drops meanwhile stays in those below it */
     stream_seq refill; /* when the stream's first has come here */
     struct mono filled;
 };

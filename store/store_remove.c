@@ -137,12 +137,17 @@ static void front_open(const struct front *f, const struct place *p)
     ss->first = p->last < f->below ? p->last + 1 : f->below;
 }
 
+static bool front_reads(const struct front *f)
+{
+    return f->removed != NULL || f->ss->subjects.count != 1;
+}
+
 /* A whole block of a stream with one subject: its totals tell all. */
 static bool front_whole(const struct front *f, struct place *p)
 {
     struct store_stream *ss = f->ss;
     const struct leaf_entry *e = block_map_entry(&p->at);
-    if (f->removed != NULL || ss->subjects.count != 1 || p->last >= f->below) return false;
+    if (front_reads(f) || p->last >= f->below) return false;
     if (e->live >= ss->msgs) return false;
     ss->msgs -= e->live;
     ss->bytes -= e->live_bytes;
@@ -198,7 +203,7 @@ uint64_t store_remove_below(struct store_stream *ss,
     } else {
         struct place p;
         while (ss->first < seq && store_read_place(ss, ss->first, &p) && p.first < seq) {
-            cold = p.tail == NULL;
+            cold = p.tail == NULL && front_reads(&f);
             if (p.open) {
                 front_open(&f, &p);
             } else {
