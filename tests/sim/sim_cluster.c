@@ -10,6 +10,7 @@
 #define LEADER_NS (5 * NS_PER_S)
 #define CATCH_UP_NS (25 * NS_PER_S)
 #define CHURN_PER_MILLE 400      /* disks are lost, members removed */
+#define STEADY_PER_MILLE 30      /* they take ten times as long as the others */
 #define JOIN_NS (300 * NS_PER_S) /* from the first entry on, through a tiny cache */
 #define WATCH_NS (5 * NS_PER_MS)
 
@@ -22,6 +23,18 @@ static void on_leader(void *ctx, node_id leader, log_term term, bool self)
     if (!self) return;
     sim_trace(n->cluster->sim, "node %u leads in term %llu", n->number, (unsigned long long)term);
     truth_leads(&n->cluster->truth, (unsigned)n->id, term);
+    sim_work_burst(n->cluster);
+}
+
+/* What cmd/quarantine.c does for a whole node. Damage that nobody did is a defect. */
+static void on_fatal(void *ctx, enum exit_reason reason, const char *what)
+{
+    struct sim_cluster *c = ctx;
+    struct sim_node *n = c->sim->running == NULL ? NULL : c->sim->running->owner;
+    if (reason != EXIT_CORRUPT || n == NULL || n->id != c->rotten) return;
+    sim_trace(c->sim, "node %u meets damage: %s", n->number, what);
+    n->damaged = true;
+    sim_die(c->sim);
 }
 
 static void bootstrap(struct sim_node *n)
@@ -54,6 +67,7 @@ static void open_node(void *ctx)
     sim_state_start(n);
     n->committed = n->floor = 0;
     int rc = group_open(&o, &n->group);
+    if (rc == E_CORRUPT || rc == E_FOREIGN) on_fatal(c, EXIT_CORRUPT, err_text(rc));
     if (rc != 0) sim_fail(c->sim, "node %u: open: %s", n->number, err_text(rc));
     struct log_facts f = *group_facts(n->group);
     if (f.boots < n->boots) sim_fail(c->sim, "node %u forgot a start", n->number);
@@ -106,7 +120,10 @@ static void died(struct sim_env *e)
     enum sim_crash how = sim_chance(s, 300) ? SIM_KILL : SIM_POWER;
     sim_trace(s, "node %u dies in a call", n->number);
     sim_cluster_down(n, how);
-    sim_cluster_restart_later(n, sim_log_uniform(s, NS_PER_MS, 3 * NS_PER_S));
+    if (n->damaged)
+        sim_members_empty(n);
+    else
+        sim_cluster_restart_later(n, sim_log_uniform(s, NS_PER_MS, 3 * NS_PER_S));
 }
 
 static void start_node(struct sim_node *n)
@@ -357,6 +374,7 @@ static void finish(struct sim_cluster *c)
     sim_run(s, s->now_ns + FAULT_PAUSE_NS_MAX);
     /* A majority may need a copy that is on its way. */
     bool leads = comes(c, one_leads, LEADER_NS) || (fetches(c) && comes(c, one_leads, CATCH_UP_NS));
+    if (!leads) tell_nodes(c);
     if (!leads) sim_fail(s, "%u leaders when all is well", leaders(c));
     c->acked_before = c->truth.acked_index;
     if (!comes(c, caught_up, c->churns ? JOIN_NS : CATCH_UP_NS)) {
@@ -383,8 +401,10 @@ void sim_cluster_run(struct sim *s, unsigned nodes)
     c->churns = sim_chance(s, CHURN_PER_MILLE);
     if (c->churns && sim_chance(s, 200)) c->founders = c->nodes == 3 ? 1 : c->nodes - 2;
     c->id_next = c->nodes + 1;
-    uint64_t log_bytes = sim_chance(s, 300) ? GIB(1) : sim_log_uniform(s, KIB(2), KIB(256));
-    c->cache_bytes = sim_log_uniform(s, KIB(1), MIB(1));
+    c->steady = sim_chance(s, STEADY_PER_MILLE);
+    uint64_t scale = c->steady ? KIB(1) : 128; /* of what is written */
+    uint64_t log_bytes = sim_chance(s, 300) ? GIB(1) : sim_log_uniform(s, 2 * scale, 256 * scale);
+    c->cache_bytes = sim_log_uniform(s, KIB(1), 1024 * scale);
     c->work_ns = sim_log_uniform(s, 200 * NS_PER_US, 50 * NS_PER_MS);
     c->bytes_max = (uint32_t)sim_log_uniform(s, 16, c->work_ns < NS_PER_MS ? 1000 : 20000);
     c->read_per_mille = (unsigned)sim_below(s, 300);
@@ -415,6 +435,8 @@ void sim_cluster_run(struct sim *s, unsigned nodes)
     if (c->churns) {
         target.wipe = sim_members_wipe;
         target.remove = sim_members_remove;
+        target.rot = sim_chance(s, 400) ? sim_members_rot : NULL; /* it keeps those two waiting */
+        check_on_fatal(on_fatal, c);
     }
     uint64_t faults_ns = sim_faults_start(s, &target);
     watch_later(c);

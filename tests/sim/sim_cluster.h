@@ -30,6 +30,7 @@ struct sim_node {
     node_id id;      /* of its disk; another one when that is lost */
     bool joins;      /* it doesn't form the cluster: it asks to be added */
     bool emptying;   /* its disk will be emptied, since it was removed */
+    bool damaged;    /* it has met what is rotten, and ends */
     struct sim_disk disk;
     struct sim_env *env; /* NULL: down */
     struct group *group;
@@ -52,11 +53,13 @@ struct sim_cluster {
     node_id id_next;
     node_id removing; /* a leader may still do so */
     uint64_t removing_until_ns;
+    node_id rotten; /* its log has flipped bits, which it hasn't met yet */
     struct sim_node node[LINK_NODES + 1];
     uint64_t cache_bytes;
     bool calm, working, patient;
     log_index acked_before; /* the calm */
     uint64_t work_ns;       /* a proposal or read about so often */
+    bool steady;            /* all the time, not only around faults */
     unsigned read_per_mille;
     uint32_t bytes_max;
     unsigned adopted;
@@ -67,6 +70,9 @@ void sim_cluster_run(struct sim *s, unsigned nodes);
 /* sim_members.c: disks that are lost, members that are removed */
 void sim_members_wipe(void *world, unsigned number);
 void sim_members_remove(void *world, unsigned number);
+void sim_members_rot(void *world);
+/* It is down, and comes back as somebody new. */
+void sim_members_empty(struct sim_node *n);
 void sim_members_watch(struct sim_cluster *c);
 /* As many voters as there should be. */
 bool sim_members_settled(const struct sim_cluster *c, char *why, size_t bytes);
@@ -84,3 +90,4 @@ void sim_catchup_down(struct sim_node *n);    /* the process is gone */
 void sim_cluster_restart(struct sim_node *n); /* from the world: it ends itself, and starts */
 /* sim_work.c */
 void sim_work_start(struct sim_cluster *c);
+void sim_work_burst(struct sim_cluster *c); /* some more, now */

@@ -11,6 +11,7 @@ static struct {
     unsigned weights[24];
     uint64_t pause_ns; /* between two faults, about */
     uint64_t length_ns_max;
+    uint64_t next_at_ns;
     bool stopped;
 } plan;
 
@@ -228,7 +229,15 @@ static void fault_run(struct sim_event *event)
 
 static void next(void)
 {
-    later(sim_below(plan.sim, 2 * plan.pause_ns), fault_run, 0, 0);
+    uint64_t delay_ns = sim_below(plan.sim, 2 * plan.pause_ns);
+    plan.next_at_ns = plan.sim->now_ns + delay_ns;
+    later(delay_ns, fault_run, 0, 0);
+}
+
+uint64_t sim_faults_next_ns(void)
+{
+    if (plan.sim == NULL || plan.stopped || plan.next_at_ns < plan.sim->now_ns) return UINT64_MAX;
+    return plan.next_at_ns - plan.sim->now_ns;
 }
 
 /* Most runs are short and dense; some are long, with faults that last. */

@@ -32,6 +32,8 @@ struct fault_target {
 
 /* Returns how long they should go on, until sim_faults_stop. */
 uint64_t sim_faults_start(struct sim *s, const struct fault_target *t);
+/* Until the next one; UINT64_MAX: none is to come. */
+uint64_t sim_faults_next_ns(void);
 /* No new ones; all nodes run again. A pause runs out by itself (cut short, what waited would be
  * overtaken): all is well after FAULT_PAUSE_NS_MAX. */
 void sim_faults_stop(void);

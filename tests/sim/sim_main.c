@@ -3,7 +3,6 @@
  * Each seed runs in a process of its own: what a crashed node leaves in memory goes with it, and a
  * node that ends itself fails its seed only. A failing seed prints the command that repeats it. */
 #include <getopt.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +14,9 @@
 #include "tests/sim/sim_js.h"
 #include "tests/sim/sim_log.h"
 #include "tests/sim/sim_sched.h"
+
+/* For jemalloc. Half of a seed's time would go into giving pages back and taking them again. */
+const char *malloc_conf = "thp:always,dirty_decay_ms:-1,narenas:1";
 
 struct options {
     uint64_t seed, seeds, failures; /* so many failures are enough to look at */
@@ -113,11 +115,6 @@ static bool seed_passes(const struct options *o, uint64_t seed)
 
 int main(int argc, char **argv)
 {
-    /* Memory is kept: half of a seed's time would go into giving pages back and taking them again.
-     */
-    mallopt(M_MMAP_THRESHOLD, MIB(32));
-    mallopt(M_TRIM_THRESHOLD, GIB(1));
-    mallopt(M_TOP_PAD, MIB(16));
     struct options o = {.seed = 1, .seeds = 1, .failures = 10, .scenario = "cluster"};
     if (!parse(argc, argv, &o)) {
         fprintf(stderr, "gannet_sim --seed N [--seeds COUNT] [--scenario NAME] [--trace]\n");

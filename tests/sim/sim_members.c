@@ -1,5 +1,6 @@
 /* sim_members.c - members come and go: disks that are lost, of a minority at a time, and members
- * that an operator removes, whose disks are emptied then. Both come back as somebody new. */
+ * that an operator removes, whose disks are emptied then. Both come back as somebody new, and so does
+ * one that meets flipped bits in its log. */
 #include <stdio.h>
 #include <string.h>
 
@@ -36,6 +37,7 @@ static bool survives(const struct sim_cluster *c, const struct sim_node *eyes, n
 /* All must be asked: one that is down may hold a configuration that the others don't know yet. */
 static bool all_survive(const struct sim_cluster *c, node_id loses)
 {
+    if (c->rotten != 0 && c->rotten != loses) return false;
     for (unsigned i = 1; i <= c->nodes; i++) {
         const struct sim_node *n = &c->node[i];
         if (n->env == NULL || !n->started || !survives(c, n, loses)) return false;
@@ -45,7 +47,7 @@ static bool all_survive(const struct sim_cluster *c, node_id loses)
 
 /* ---- a disk is lost ---- */
 
-static void empty(struct sim_node *n)
+void sim_members_empty(struct sim_node *n)
 {
     struct sim_cluster *c = n->cluster;
     if (n->env != NULL) {
@@ -55,9 +57,10 @@ static void empty(struct sim_node *n)
     sim_disk_init(&n->disk, c->sim);
     n->flushed = (struct sim_state){0};
     n->adopted = (struct group_checkpoint){0};
-    n->emptying = false;
+    n->emptying = n->damaged = false;
     n->boots = 0;
     if (c->removing == n->id) c->removing = 0;
+    if (c->rotten == n->id) c->rotten = 0;
     if (!BUG_AMNESIAC_VOTES) { /* else its promises under that id are held against it */
         n->joins = true;
         n->id = c->id_next++;
@@ -71,7 +74,32 @@ void sim_members_wipe(void *world, unsigned number)
     struct sim_cluster *c = world;
     struct sim_node *n = &c->node[number];
     if (c->id_next == LINK_IDS || n->emptying || !all_survive(c, n->id)) return;
-    empty(n);
+    sim_members_empty(n);
+}
+
+/* ---- a log rots ---- */
+
+static bool all_vote(const struct sim_cluster *c, const struct sim_node *eyes)
+{
+    struct group_member m[MEMBERS_MAX];
+    size_t count = group_members(eyes->group, m, MEMBERS_MAX), voters = 0;
+    for (size_t k = 0; k < count; k++)
+        voters += m[k].voter && is_here(c, m[k].id);
+    return voters == c->nodes;
+}
+
+/* Nobody knows when it is noticed: so only while all are voters, and nobody else is lost until then. */
+void sim_members_rot(void *world)
+{
+    struct sim_cluster *c = world;
+    struct sim_node *n = &c->node[sim_between(c->sim, 1, c->nodes)];
+    if (c->id_next == LINK_IDS || c->removing != 0 || !all_survive(c, n->id)) return;
+    for (unsigned i = 1; i <= c->nodes; i++) {
+        if (!all_vote(c, &c->node[i])) return;
+    }
+    const char *path = sim_disk_rot(&n->disk, "log/", (unsigned)sim_log_uniform(c->sim, 1, 16));
+    sim_trace(c->sim, "node %u: %s has rotten bits", n->number, path);
+    c->rotten = n->id;
 }
 
 /* ---- an operator removes one ---- */
@@ -116,7 +144,7 @@ struct empty_event {
 static void empty_run(struct sim_event *event)
 {
     struct sim_node *n = ((struct empty_event *)(void *)event)->node;
-    if (n->emptying) empty(n);
+    if (n->emptying) sim_members_empty(n);
 }
 
 /* What lost its disk goes before who it is now comes: never both, or one more must work (raft.md 7.3). */
@@ -170,6 +198,7 @@ bool sim_members_settled(const struct sim_cluster *c, char *why, size_t bytes)
     struct group_member m[MEMBERS_MAX];
     size_t voters = 0, count = 0, least = c->nodes % 2 == 0 ? c->nodes - 1 : c->nodes;
     for (unsigned i = 1; i <= c->nodes; i++) {
+        if (!c->node[i].started) return false;
         if (group_leads(c->node[i].group)) count = group_members(c->node[i].group, m, MEMBERS_MAX);
     }
     for (size_t k = 0; k < count; k++)

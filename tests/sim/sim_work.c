@@ -4,6 +4,8 @@
 #include "tests/sim/sim_cluster.h"
 
 #define OUTSTANDING_MAX MIB(2)
+#define BURST_TURNS 6
+#define TRICKLE_NS (100 * NS_PER_MS)
 
 struct value {
     struct proposal proposal;
@@ -82,17 +84,37 @@ static void node_run(struct sim_event *event)
     }
 }
 
+static void work_at_any(struct sim_cluster *c, uint64_t delay_ns)
+{
+    struct sim_node *n = &c->node[sim_between(c->sim, 1, c->nodes)];
+    if (n->env == NULL || !n->started) return;
+    struct sim_event *work = sim_event_new(sizeof(struct work_event), node_run);
+    ((struct work_event *)(void *)work)->node = n;
+    sim_at(c->sim, delay_ns, n->env, work);
+}
+
+void sim_work_burst(struct sim_cluster *c)
+{
+    for (unsigned k = 0; k < BURST_TURNS && c->working; k++)
+        work_at_any(c, sim_below(c->sim, BURST_TURNS * c->work_ns));
+}
+
+/* What a fault can break is what is under way when it comes: most seeds work at their full rate only
+ * then, and when somebody is elected. */
+static uint64_t pause_ns(struct sim_cluster *c)
+{
+    uint64_t fault_ns = sim_faults_next_ns(), burst_ns = BURST_TURNS * c->work_ns;
+    if (c->steady || fault_ns <= burst_ns) return sim_below(c->sim, 2 * c->work_ns);
+    uint64_t ns = sim_below(c->sim, 2 * TRICKLE_NS);
+    return ns < fault_ns - burst_ns ? ns : fault_ns - burst_ns;
+}
+
 static void again(struct sim_cluster *c);
 
 static void any_run(struct sim_event *event)
 {
     struct sim_cluster *c = ((struct work_event *)(void *)event)->cluster;
-    struct sim_node *n = &c->node[sim_between(c->sim, 1, c->nodes)];
-    if (c->working && n->env != NULL && n->started) {
-        struct sim_event *work = sim_event_new(sizeof(struct work_event), node_run);
-        ((struct work_event *)(void *)work)->node = n;
-        sim_at(c->sim, 0, n->env, work);
-    }
+    if (c->working) work_at_any(c, 0);
     again(c);
 }
 
@@ -100,7 +122,7 @@ static void again(struct sim_cluster *c)
 {
     struct sim_event *event = sim_event_new(sizeof(struct work_event), any_run);
     ((struct work_event *)(void *)event)->cluster = c;
-    sim_at(c->sim, sim_below(c->sim, 2 * c->work_ns), NULL, event);
+    sim_at(c->sim, pause_ns(c), NULL, event);
 }
 
 void sim_work_start(struct sim_cluster *c)
