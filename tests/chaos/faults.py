@@ -147,14 +147,15 @@ def churn(rng, nodes):
     node.wipe()
     also = rng.choice((None, kill_one, pause_one))
     also = also and also(nodes, other)
-    for step in rng.sample((lambda: node.start(wait=False), lambda: also and next(also)), 2):
+    for step in rng.sample((lambda: nodes.launch(node), lambda: also and next(also)), 2):
         time.sleep(2.5 * rng.random() ** 3)
         step()
+    if rng.random() < 0.1:  # without a leader it lets clients in after some seconds, empty as it is
+        node.wait_ready()
     yield
     if also:
         go_on(also)
-    nodes.note("start", [node])
-    nodes.wait_ready([node])
+    node.wait_ready()
 
 
 def kill_one(nodes, node):

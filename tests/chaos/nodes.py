@@ -103,13 +103,16 @@ class Nodes:
         which = self.all if which is None else which
         for node in which:
             node.start(wait=False)
-        self.wait_ready(which)
-        return self
-
-    def wait_ready(self, which):
         for node in which:
             node.wait_ready()
             self.meant.discard(node.name)
+        return self
+
+    def launch(self, node):
+        """Its clients try it from now on, ready or not."""
+        self.note("start", [node])
+        node.start(wait=False)
+        self.meant.discard(node.name)
 
     def up(self):
         return [n for n in self.all if n.name not in self.meant]
