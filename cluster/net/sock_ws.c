@@ -22,6 +22,7 @@
 #define FRAME_BYTES_MAX (64u << 10)
 #define HEAD_BYTES_MAX 10
 #define CONTROL_BYTES_MAX 125
+#define PONGS_MAX 8 /* written for one read: a ping has six bytes, its answer costs a system call */
 #define FIN 0x80
 #define PARTS_MAX 64
 #define KEY_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
@@ -54,6 +55,7 @@ struct sock_ws {
     uint64_t frame_left; /* payload that its head promises */
     uint8_t pong[2 + CONTROL_BYTES_MAX];
     size_t pong_at, pong_bytes;
+    unsigned pings; /* in this read */
     bool short_of; /* a write took less than all: drained is due */
 };
 
@@ -113,7 +115,8 @@ static void ws_flush_pong(struct sock_ws *w)
     if (w->pong_at == w->pong_bytes) w->pong_at = w->pong_bytes = 0;
 }
 
-/* One that waits is replaced by the answer to a later ping, unless a part of it is out. */
+/* One that waits is replaced by the answer to a later ping, unless a part of it is out (RFC 6455
+ * 5.5.3). */
 static void ws_pong(struct sock_ws *w)
 {
     if (w->pong_at != 0) return;
@@ -121,7 +124,7 @@ static void ws_pong(struct sock_ws *w)
     w->pong[1] = (uint8_t)w->control_bytes;
     memcpy(w->pong + 2, w->control, w->control_bytes);
     w->pong_bytes = 2 + w->control_bytes;
-    ws_flush_pong(w);
+    if (++w->pings <= PONGS_MAX) ws_flush_pong(w);
 }
 
 /* Are its head's bits what a client may send here? No extension was agreed on. */
@@ -205,6 +208,8 @@ static void ws_pump(struct sock_ws *w)
             ws_frame(w, &f);
         }
     }
+    if (w->pings > PONGS_MAX && !w->closed) ws_flush_pong(w);
+    w->pings = 0;
     w->pumping = false;
 }
 

@@ -213,6 +213,11 @@ def test_frames_that_no_client_may_send_end_it(env):
                              wsraw.frame(0, b"NG\r\n"))
     client.wait(lambda: client.pongs == 2, 5, "pong")
     assert client.sock.controls == [(wsraw.PONG, b"hello")], client.sock.controls
+    client.sock.sock.sendall(wsraw.frame(wsraw.PING, b"") * 5000 + wsraw.frame(wsraw.PING, b"last"))
+    client.flush()
+    client.flush()
+    assert client.sock.controls[-1] == (wsraw.PONG, b"last")
+    assert len(client.sock.controls) < 500 or not env.is_gannet(), "a write for each of a flood of pings"
     client.sock.sock.sendall(wsraw.frame(wsraw.CLOSE, b"\x03\xe8"))
     try:
         client.wait(lambda: False, 5, "end")
