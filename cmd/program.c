@@ -292,8 +292,9 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     if (rc == 0) rc = conf_diff(p->conf, now, log_changed, p);
     if (rc == 0) rc = conf_apply_tls(now, p->env, &p->applied, b);
     if (rc != 0) {
-        LOG(ERR, "Failed to reload server configuration: %s", now->error);
         snprintf(why, why_bytes, "%s", now->error);
+        for (char *rest = now->error, *line; (line = strsep(&rest, "\n")) != NULL;)
+            LOG(ERR, "Failed to reload server configuration: %s", line);
         conf_drop(now);
         return rc;
     }

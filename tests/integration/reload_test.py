@@ -113,3 +113,11 @@ def test_what_a_chart_changes_needs_no_restart(env):
     assert client.infos[-1]["connect_urls"] == ["b:2"]
     shown = system.request("$SYS.REQ.SERVER.PING.VARZ").json()["data"]["jetstream"]["config"]["max_storage"]
     assert shown == 20 << 30, shown
+
+
+def test_each_reason_against_a_reload_has_its_line(env):
+    conf = reloadable(env, "debug: false")
+    node = env.server("-c", conf, jetstream=False)
+    change(conf, "debug: false", "debug: 7x\ntrace: 8x")
+    node.send_signal(signal.SIGHUP)
+    servers.eventually(lambda: node.log().count("Failed to reload") == 2, 5, "two lines")
