@@ -128,7 +128,9 @@ static struct handshake_verdict judge_namesake(const struct hello *self, const s
 {
     int age = age_compare(h->incarnation, h->boots, self->incarnation, self->boots);
     if (age == 0 && h->id == self->id) return (struct handshake_verdict){.refuse = REASON_SELF};
-    if (age > 0) return (struct handshake_verdict){.refuse = REASON_NAME_TAKEN, .fenced = true};
+    /* Data doesn't give way to a config that was copied: it may be what the majority depends on. */
+    bool succeeds = h->epoch != 0 || self->epoch == 0;
+    if (age > 0) return (struct handshake_verdict){.refuse = REASON_NAME_TAKEN, .fenced = succeeds};
     return (struct handshake_verdict){.refuse = REASON_FENCED};
 }
 
