@@ -218,7 +218,6 @@ static void tick(struct env_timer *t)
     if (!running(g)) return;
     guard_stall(g, late_ns);
     guard_cand_tick(g);
-    if (g->o.blind != 0 && core_peek_leads(g->raft)) handover_start(g, 0, NULL, NULL);
     bool quiet = g->membership.removed != 0 && !core_peek_leads(g->raft);
     if (!quiet) io_tick(g);
     group_after(g);

@@ -13,6 +13,7 @@
 #define HINT_MS_MAX 60u
 #define GREY_HANDOVER_NS (1 * NS_PER_S)
 #define REPLAY_NS (500 * NS_PER_MS)
+#define BLIND_NS (1 * NS_PER_S)
 #define GREY_SILENT_NS (5 * NS_PER_S)
 
 /* ---- persistence ---- */
@@ -56,6 +57,19 @@ bool guard_drain(struct group *g, const struct incoming *a)
     return true;
 }
 
+/* Raft rules it out, unless voters have forgotten what they acknowledged. Cut off unseen, as below,
+ * it would leave nodes that serve different messages under one sequence. */
+static void check_committed(const struct group *g, log_index index, log_term leaders)
+{
+    log_term ours = index == 0 ? 0 : core_peek_term_at(g->raft, index);
+    if (ours == 0 || ours == leaders) return;
+    FATAL(EXIT_RAFT,
+          "the leader lacks entry %llu, which is committed here: was a node's store put back from "
+          "an older copy? Save this node's store folder, which has what the others have lost; "
+          "with an empty one it joins them again",
+          (unsigned long long)index);
+}
+
 /* TRIM. libraft's term of an index is 0 both for "not yet" and "trimmed away": entries below our
  * log's start would be appended again at its end, the more so with prev = 0, which isn't checked. A
  * leader has everything that we committed, so what lies below our commit index is cut off the
@@ -67,7 +81,9 @@ void guard_trim(struct group *g, struct incoming *a)
     log_term term = core_peek_term_at(g->raft, commit);
     if (term == 0) return;
     size_t skip = commit - a->prev < a->count ? (size_t)(commit - a->prev) : a->count;
+    check_committed(g, a->prev, a->prev_term);
     for (size_t k = 0; k < skip; k++) {
+        check_committed(g, a->prev + 1 + k, a->entries[k].term);
         slice_release(&a->entries[k].payload);
     }
     a->entries += skip;
@@ -436,11 +452,16 @@ void guard_grey(struct group *g)
 
 /* Elections go by the log, not by what is applied. One that has just come back has the whole log and
  * minutes of it still to apply: it wins, and serves nobody until it is through, though the others
- * could at once. Where all replay, leadership goes round until it finds one that has finished. */
+ * could at once. Where all replay, leadership goes round until it finds one that has finished. One
+ * without a state needn't try first; but where all are so, not as fast as elections go. */
 void guard_replay(struct group *g)
 {
     struct guard *gd = &g->guard;
     struct mono now = env_mono(g->env);
+    if (gd->leading && g->o.blind != 0 && now.ns >= gd->blind_due.ns) {
+        gd->blind_due.ns = now.ns + BLIND_NS;
+        handover_start(g, 0, NULL, NULL);
+    }
     if (!gd->leading || g->committed < gd->barrier || g->pump.index >= gd->barrier) {
         gd->replays.ns = 0;
         return;

@@ -1,5 +1,6 @@
 """members_test - nodes join by their config, leaders step down when asked, members go by command."""
 import re
+import shutil
 import signal
 import urllib.error
 import urllib.request
@@ -379,3 +380,40 @@ def test_who_is_sent_away_knows_where_to_go(env):
     finally:
         for node in nodes[1:]:
             node.send_signal(signal.SIGCONT)
+
+
+def test_a_member_does_not_give_way_to_an_empty_namesake(env):
+    nodes = three(env)
+    make(nodes[0])
+    nodes[1].stop()
+    twin = servers.Server(env.binary, env.folder + "/twin", nodes[2].name, nodes[2].args)
+    twin.args[twin.args.index("--cluster") + 1] = f"nats://127.0.0.1:{servers.free_port()}"
+    env.started.append(twin.start(wait=False))
+    eventually(lambda: "duplicate server name" in nodes[2].log(), 20, "that they meet")
+    eventually(lambda: nodes[2].client().js_pub("s.p", "x"), 20, "an ack")
+
+
+def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
+    a, b, c = three(env)
+    make(a)
+    for node in (b, c):
+        leader_of(node)  # it has the stream
+    b.stop()
+    c.stop()
+    shutil.copytree(c.store, c.store + ".old")
+    c.start()
+    for _ in range(100):
+        eventually(lambda: a.client().js_pub("s.p", "only on a and c"), 20, "an ack")
+    a.stop()
+    c.kill()
+    c.wipe()
+    shutil.move(c.store + ".old", c.store)
+    for _ in range(5):  # their term gets ahead of a's
+        for node in (b, c):
+            node.kill()
+        for node in (b, c):
+            node.start(wait=False)
+        eventually(lambda: b.client().js_pub("s.p", "another"), 20, "an ack")
+    a.start(wait=False)
+    eventually(lambda: not a.running(), 20, "its end")
+    assert "the leader lacks entry" in a.log()

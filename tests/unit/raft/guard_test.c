@@ -316,6 +316,20 @@ static void who_is_elected_with_much_to_apply_hands_over(void **state)
     raft_world_wait(w, raft_world_all_equal, "equal");
 }
 
+static void nodes_without_a_state_hand_over_at_leisure(void **state)
+{
+    struct raft_world *w = *state;
+    log_term term = group_term(w->n[settled(w)].group);
+    for (unsigned k = 1; k <= w->nodes; k++) {
+        w->n[k].blind = w->n[k].toy.index;
+        raft_world_stop(w, k);
+    }
+    for (unsigned k = 1; k <= w->nodes; k++)
+        raft_world_start(w, k);
+    raft_world_run(w, 2 * NS_PER_S);
+    assert_in_range(group_term(w->n[1].group) - term, 0, 20);
+}
+
 /* ---- MATCH ---- */
 
 static bool has_more_than_is_durable(struct raft_world *w)
@@ -586,6 +600,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_is_slow_finds_its_log_at_followers_too, three, end),
         cmocka_unit_test_setup_teardown(large_entry_is_not_sent_at_each_heartbeat, three, end),
         cmocka_unit_test_setup_teardown(who_is_elected_with_much_to_apply_hands_over, three, end),
+        cmocka_unit_test_setup_teardown(nodes_without_a_state_hand_over_at_leisure, three, end),
         cmocka_unit_test_setup_teardown(who_asks_for_an_index_is_told_one, three, end),
         cmocka_unit_test_setup_teardown(who_asked_on_a_connection_that_ended_is_not, three, end),
         cmocka_unit_test_setup_teardown(numbers_of_reads_are_new_after_a_restart, three, end),
