@@ -38,6 +38,7 @@ struct sim_node {
     struct sim_state state, flushed; /* flushed survives */
     bool flushing, refuses, handing_over;
     log_index log_durable, committed, floor;
+    log_index names_checked; /* of this configuration */
     struct sim_checkpoint made;      /* gone with the process */
     struct sim_checkpoint here;      /* being fetched, or fetched */
     unsigned source;                 /* from whom; 0: nothing is fetched */

@@ -148,8 +148,11 @@ static void empty_run(struct sim_event *event)
 }
 
 /* What lost its disk goes before who it is now comes: never both, or one more must work (raft.md 7.3). */
-static void check_names(const struct sim_node *n)
+static void check_names(struct sim_node *n)
 {
+    log_index conf = n->group->raft == NULL ? 0 : core_peek_conf_index(n->group->raft);
+    if (conf == n->names_checked) return;
+    n->names_checked = conf;
     struct group_member m[MEMBERS_MAX];
     size_t count = group_members(n->group, m, MEMBERS_MAX);
     for (size_t k = 1; k < count; k++) {

@@ -2,6 +2,7 @@
  * Its flushes are durable some time after they began, and never ahead of the node's own log. */
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "store/base/err.h"
 #include "store/base/reader.h"
@@ -11,19 +12,6 @@ static uint64_t mix(uint64_t digest, uint64_t value)
 {
     digest = (digest ^ value) * UINT64_C(0xff51afd7ed558ccd);
     return digest ^ (digest >> 29);
-}
-
-static uint64_t digest_of(struct slice payload)
-{
-    uint64_t digest = payload.bytes, word;
-    size_t at = 0;
-    for (; at + sizeof word <= payload.bytes; at += sizeof word) {
-        memcpy(&word, payload.at + at, sizeof word);
-        digest = mix(digest, word);
-    }
-    for (; at < payload.bytes; at++)
-        digest = mix(digest, payload.at[at]);
-    return mix(digest, payload.bytes);
 }
 
 static void apply_commands(struct sim_node *n, log_index index, struct reader commands)
@@ -91,7 +79,7 @@ static int state_apply_entry(void *ctx, log_index index, log_term term, struct s
 {
     struct sim_node *n = ctx;
     if (n->refuses) return E_AGAIN;
-    move_on(n, index, term, digest_of(payload));
+    move_on(n, index, term, XXH3_64bits(payload.at, payload.bytes));
     struct reader r = reader_of(payload.at, payload.bytes);
     if (reader_u8(&r) != 1) sim_fail(n->cluster->sim, "an entry of another format");
     check_time(n, reader_i64(&r));
