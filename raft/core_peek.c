@@ -142,6 +142,14 @@ bool core_peek_member(const struct raft *r, node_id id)
 {
     return server_of(r, id, NULL) != NULL;
 }
+int core_peek_swap_role(struct raft *r, node_id member, int role)
+{
+    const struct raft_server *s = server_of(r, member, NULL);
+    CHECK(s != NULL);
+    int before = s->role;
+    r->configuration.servers[s - r->configuration.servers].role = role;
+    return before;
+}
 size_t core_peek_voters(const struct raft *r)
 {
     size_t count = 0;

@@ -69,6 +69,8 @@ void core_peek_timer_extend(struct raft *r, uint64_t now_ms, uint64_t ms);
 /* A follower's timer expires in left_ms at the latest. */
 void core_peek_timer_shorten(struct raft *r, uint64_t now_ms, uint64_t left_ms);
 void core_peek_forget_leader(struct raft *r); /* only a follower has one to forget */
+/* Changes a member's role in memory only, and returns the one that it had. */
+int core_peek_swap_role(struct raft *r, node_id member, int role);
 void core_peek_heard(struct raft *r, node_id peer);
 /* Asks for a snapshot after the next apply, or no more. */
 void core_peek_snapshot_arm(struct raft *r, bool armed);

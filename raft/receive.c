@@ -189,12 +189,21 @@ static void receive_result(struct group *g, struct peer *p, const struct rpc *m)
     receive_deliver(g, p, m);
 }
 
+/* libraft lets only those vote who know that they are voters. One that missed the entry of its own
+ * promotion refuses whoever has it, who needs its vote: with two voters there is never a leader
+ * again. Whose votes count is the candidate's business (thesis, 4.1). */
 static void receive_vote(struct group *g, struct peer *p, const struct rpc *m)
 {
     if (m->candidate != p->id || guard_xfer(g, m)) return;
     guard_age(g, m);
     if (m->flags & RPC_DISRUPT) guard_delay_yield(g, m->term);
+    if (!core_peek_member(g->raft, g->self)) {
+        receive_deliver(g, p, m);
+        return;
+    }
+    int role = core_peek_swap_role(g->raft, g->self, RAFT_VOTER);
     receive_deliver(g, p, m);
+    (void)core_peek_swap_role(g->raft, g->self, role);
 }
 
 static void receive_timeout_now(struct group *g, struct peer *p, const struct rpc *m)

@@ -330,6 +330,25 @@ static void nodes_without_a_state_hand_over_at_leisure(void **state)
     assert_in_range(group_term(w->n[1].group) - term, 0, 20);
 }
 
+/* The candidate has the entry that made it a voter. */
+static void standby_gives_its_vote_to_who_asks(void **state)
+{
+    struct raft_world *w = *state;
+    (void)settled(w);
+    struct group *g = w->n[3].group;
+    struct rpc vote = {.type = RPC_VOTE,
+                       .flags = RPC_DISRUPT,
+                       .term = group_term(g) + 1,
+                       .candidate = w->n[1].id,
+                       .index = log_last(g->log) + 1,
+                       .index_term = group_term(g)};
+    struct slice bytes = rpc_encode(&vote);
+    group_recv(g, w->n[1].id, LANE_CONTROL, bytes);
+    slice_release(&bytes);
+    assert_int_equal(g->io.vote.vote, w->n[1].id);
+    assert_false(core_peek_voter(g->raft, w->n[3].id));
+}
+
 /* ---- MATCH ---- */
 
 static bool has_more_than_is_durable(struct raft_world *w)
@@ -601,6 +620,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_entry_is_not_sent_at_each_heartbeat, three, end),
         cmocka_unit_test_setup_teardown(who_is_elected_with_much_to_apply_hands_over, three, end),
         cmocka_unit_test_setup_teardown(nodes_without_a_state_hand_over_at_leisure, three, end),
+        cmocka_unit_test_setup_teardown(standby_gives_its_vote_to_who_asks, two_and_a_standby, end),
         cmocka_unit_test_setup_teardown(who_asks_for_an_index_is_told_one, three, end),
         cmocka_unit_test_setup_teardown(who_asked_on_a_connection_that_ended_is_not, three, end),
         cmocka_unit_test_setup_teardown(numbers_of_reads_are_new_after_a_restart, three, end),
