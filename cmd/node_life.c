@@ -73,7 +73,7 @@ static int settle(struct node_life *l)
     struct quarantine *q = &l->quarantine;
     if (!quarantine_marked(q)) return 0;
     if (!has_copies(l)) return E_CORRUPT;
-    if (quarantine_emptied(q)) return move_aside(l); /* it ended in the middle of that */
+    if (quarantine_emptied(q)) return move_aside(l); /* ended in the middle of that, or damaged anew */
     if (adopt_waits(l->env, q->dir)) return replace(l);
     if (!may_refill(l)) return move_aside(l);
     adopt_forget(l->env, q->dir); /* of what is damaged now */

@@ -203,11 +203,11 @@ static void on_fatal(void *ctx, enum exit_reason reason, const char *what)
         quarantine_refuse(q);
         return;
     }
-    if (quarantine_emptied(q)) {
+    quarantine_mark(q, what); /* else the next start meets the same, for ever */
+    if (quarantine_emptied(q)) { /* damaged twice in a row: a supervisor knows how long to wait */
         LOG_CODE(ERR, LOG_CORRUPT, "this node ends while it is filled by the others: see above");
         return;
     }
-    quarantine_mark(q, what);
     LOG_CODE(ERR, LOG_CORRUPT, "this node starts again, and heals from the others");
     if (q->restart != NULL) q->restart(q->ctx);
 }

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -80,6 +82,21 @@ static int teardown(void **state)
     logger_redirect(NULL);
     snprintf(command, sizeof command, "rm -r %s", rig.dir);
     return system(command);
+}
+
+static void damage_while_it_is_filled_is_not_met_at_each_start(void **state)
+{
+    (void)state;
+    rig.q.copies = true;
+    assert_int_equal(quarantine_move(&rig.q), 0);
+    assert_false(quarantine_marked(&rig.q));
+    pid_t child = fork();
+    if (child == 0) {
+        quarantine_guard(&rig.q);
+        FATAL(EXIT_CORRUPT, "the log can't be read");
+    }
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_true(quarantine_marked(&rig.q));
 }
 
 static void count_parts(void *ctx, const char *name)
@@ -192,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_mark_that_cant_be_looked_at_is_none),
         TEST(a_move_that_was_cut_short_is_gone_on_with),
+        TEST(damage_while_it_is_filled_is_not_met_at_each_start),
         TEST(who_was_removed_may_be_taken_back),
         TEST(a_disk_that_fails_again_and_again_is_damaged),
         TEST(only_other_voters_have_copies),
