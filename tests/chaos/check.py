@@ -6,7 +6,7 @@ C7 no holes                          C8 replicas are equal              C9 reads
 C11 each message reaches the consumer    C12 never again after a confirmed ack    C13 consumers' counts
 C14 each delivery counts one more
 C17 while a majority runs, requests are answered
-C18 full disks refuse publishes in so many words, and only until there is room
+C18 full disks refuse publishes in so many words, and only until there is room; reads go on
 """
 import collections
 import hashlib
@@ -16,6 +16,7 @@ import load
 import natsraw
 import servers
 
+NOTICED_S = 3.0  # that disks are full
 MOST = 8  # findings of one kind that are printed
 
 
@@ -269,6 +270,20 @@ def check_counts(nodes, findings):
                                info["delivered"]["consumer_seq"], info["num_pending"], info["num_ack_pending"])
         if len(set(said.values())) > 1:
             findings.add("C13", f"{name} (floor, delivered, consumer's, pending, unacked) differs: {said}")
+        if any(floor != delivered for floor, delivered, *_ in said.values()):
+            findings.add("C13", f"{name}'s ack floor isn't at what was delivered: {said}")
+
+
+def check_ids(nodes, pinned, findings):
+    """After a restart, the oldest id that is well within the duplicate window is still known."""
+    since = time.monotonic() - load.DUPLICATES_S / 2
+    op = next((op for op in pinned[0].ops if op["res"] == "ok" and op["t0"] > since and load.has_id(op["key"])), None)
+    if op is None:
+        return
+    answer = servers.eventually(lambda: nodes.up()[0].client().js_pub(
+        op["subject"], load.payload(op["key"]), load.REQUEST_S, {"Nats-Msg-Id": op["key"]}), 20, "an ack")
+    if answer["seq"] != op["seq"]:
+        findings.add("C3", f"{op['key']}, stored at {op['seq']}, is stored again at {answer['seq']}")
 
 
 # ---- liveness ----
@@ -319,6 +334,12 @@ def check_full(nodes, pinned, ops, findings):
     for seconds in served_again(nodes, pinned):
         if seconds > load.REQUEST_S:
             findings.add("C18", f"the first ack came {seconds:.1f} s after there was room again")
+    for fill, free in zip(nodes.events, nodes.events[1:]):
+        if fill["what"] != "fill" or len(fill["nodes"]) * 2 < len(nodes):
+            continue
+        taken = [op for op in ops if op["res"] == "ok" and fill["t"] + NOTICED_S < op["t0"] < op["t1"] < free["t"] - 1]
+        if taken:
+            findings.add("C18", f"{len(taken)} publishes were taken by full disks, the first: {taken[0]}")
     if any(e["what"] == "fill" for e in nodes.events):
         for op in ops:
             if op["res"] == "fail" and op["note"] != "refused" and "10077" not in op["note"]:

@@ -15,6 +15,7 @@ REQUEST_S = 5.0
 TRIES = 5
 ACK_WAIT_S = 5
 HISTORY = 5
+DUPLICATES_S = 600
 
 STREAMS = {
     # name: (subjects, replicas asked for, what else)
@@ -38,11 +39,16 @@ def key_of(data):
     return data.split(b"|", 1)[0].decode("utf-8", "replace")
 
 
+def has_id(key):
+    """Of a Publisher's keys."""
+    return int(key.rsplit("-", 1)[1]) % 2 == 0
+
+
 def set_up(nodes):
     for name, (subject, replicas, more) in STREAMS.items():
         nodes.ask(f"STREAM.CREATE.{name}", {"name": name, "subjects": [subject], "storage": "file",
                                             "num_replicas": min(replicas, len(nodes)), "retention": "limits",
-                                            "duplicate_window": int(600e9), **more}, timeout=20)
+                                            "duplicate_window": int(DUPLICATES_S * 1e9), **more}, timeout=20)
     common = {"ack_policy": "explicit", "ack_wait": int(ACK_WAIT_S * 1e9), "deliver_policy": "all",
               "max_ack_pending": 500, "replay_policy": "instant"}
     nodes.ask("CONSUMER.DURABLE.CREATE.THREE.pull", {"stream_name": "THREE", "config": {
@@ -134,7 +140,7 @@ class Publisher(Worker):
         if self.number % 2 or not self.left:
             self.left = TRIES
         self.left -= 1
-        with_id = self.number % 2 == 0
+        with_id = has_id(key)
         if not with_id:
             self.number += 1
         self.publish(self.stream, subject, key, {"Nats-Msg-Id": key} if with_id else None)

@@ -17,6 +17,7 @@ import servers
 # fault: (bytes, how it is mounted). commit=600: the file system writes what it must, hardly anything by its own timer.
 IMAGES = {"power-loss": (2 << 30, "loop,commit=600"), "fill": (256 << 20, "loop")}
 IMAGES["power-all"] = IMAGES["power-loss"]
+LOG_ROOM_BYTES = 8 << 20
 ACCOUNTS = """
 accounts { SYS { users [ {user: sys, password: sys} ] }, A { users [ {user: a, password: a} ], jetstream: enabled } }
 system_account: SYS
@@ -104,7 +105,12 @@ class Nodes:
         for node in which:
             node.start(wait=False)
         for node in which:
-            node.wait_ready()
+            try:
+                node.wait_ready()
+            except RuntimeError:
+                if node.running() or node.name not in self.damaged:
+                    raise
+                node.start()  # once, as in look_for_deaths
             self.meant.discard(node.name)
         return self
 
@@ -162,6 +168,11 @@ class Nodes:
             for node in which:
                 disks.fill(node.disk, leave)
             time.sleep(0.1)
+        # Where most logs can't take another byte nobody can be elected, and reads need a leader.
+        readable = leave >= LOG_ROOM_BYTES or len(which) * 2 < len(self)
+        for node in (self.up() or self.all) if readable else ():
+            servers.eventually(lambda n=node: self.ask("STREAM.MSG.GET.THREE", {"seq": 1}, node=n), 5,
+                               f"a read through {node.name} while disks are full")
         for node in which:
             disks.free(node.disk)
             self.meant.discard(node.name)

@@ -35,6 +35,7 @@ def judge(nodes, workers, findings, always):
             if name in dumps[stream] and messages != dumps[stream][name][1]:
                 findings.add("C8", f"{stream} on {name} is another after a restart: "
                                    f"{check.differences({'before': dumps[stream][name], 'after': copies[name]})}")
+    check.check_ids(nodes, workers.pinned, findings)
     return {s: len(next(iter(c.values()))[1]) for s, c in dumps.items() if c}
 
 
