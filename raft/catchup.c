@@ -62,8 +62,8 @@ void catchup_peer_up(struct group *g, struct peer *p)
 void catchup_asked(struct group *g, struct peer *p, const struct rpc *m)
 {
     const struct group_checkpoint *c = &g->catchup.source;
-    if (!group_leads(g)) return;
     p->refills = env_mono(g->env);
+    if (!group_leads(g)) return;
     if (c->id != 0 && c->index >= m->index) {
         p->offered = c->id;
         peer_stream_checkpoint(p, c->id, c->index, c->term);

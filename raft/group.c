@@ -414,7 +414,6 @@ int group_start(struct group *g, node_id self)
     if (rc != 0) return rc;
     first_entry(g);
     count_ahead(g);
-    g->propose.unread = log_last(g->log);
     g->reads.number = group_facts(g)->boots
                       << 32; /* an answer to an earlier process is none to us */
     g->o.sm.log_durable(g->o.sm.ctx, log_durable(g->log));

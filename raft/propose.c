@@ -528,8 +528,9 @@ static bool may_propose(struct group *g)
     if (!core_peek_leads(g->raft) || !g->guard.leading || g->handover.active) return false;
     if (core_peek_transfer(g->raft) != 0) return false;
     log_index last = core_peek_last(g->raft);
-    bool unread = g->pump.index < p->unread && g->pump.index + 1 < g->guard.barrier;
-    if (unread) return false; /* one of these entries may have a later time than our clock */
+    /* Entries of earlier terms first: one may have a later time than our clock, and who added to
+     * them would leave its successor as much to apply (guard_replay), for as long as a load lasts. */
+    if (g->pump.index + 1 < g->guard.barrier) return false;
     if (last - g->pump.index >= AHEAD_ENTRIES_MAX || p->ahead_bytes >= AHEAD_BYTES_MAX)
         return false;
     return last - core_peek_commit(g->raft) < UNCOMMITTED_ENTRIES ||

@@ -42,7 +42,6 @@ struct propose {
     struct origins origins;
     struct batch *applying;
     uint32_t command;     /* of applying: whose result is next */
-    log_index unread;     /* the log's end when the group started: entries whose time isn't known */
     uint64_t ahead_bytes; /* payloads in the log that aren't applied yet */
 };
 
