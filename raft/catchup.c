@@ -6,7 +6,7 @@
  * have it already? say so : fetch (catchup.fetch). All of it durable here -> when nothing of ours
  * is under way, look again -> stand still, record, restart (catchup.adopt) -> the log is empty
  * behind it -> the leader's next message finds nothing at prev: answered with what we have ->
- * SNAPSHOT ends there.
+ * SNAPSHOT ends there. Where another follower can, that one makes and offers it (delegate.h).
  *
  * What goes wrong: an offer or a result is lost: the core asks again after its timeout, the offer
  * is the same. The leader changes: the next one probes, and may have the log; the fetch goes on
@@ -24,6 +24,8 @@
 #include "raft/core.h"
 #include "store/base/bug.h"
 #include "store/base/logger.h"
+
+#define REFILLS_NS (3 * NS_PER_S) /* it says so every second */
 
 /* ---- as leader ---- */
 
@@ -47,30 +49,36 @@ static void offer(struct group *g, struct peer *p)
 
 void catchup_send(struct group *g, struct peer *p)
 {
+    log_index first = log_first(g->log);
+    if (delegate_ask(g, p, p->acked < first ? first : p->acked + 1)) return;
     if (useful(g, p)) offer(g, p);
     /* Behind where the log begins it isn't enough: unless it is being read, a new one is made. */
-    if (useful(g, p) && g->catchup.source.index >= log_first(g->log)) return;
-    g->catchup.wanted = true;
-    group_wake(g);
+    if (useful(g, p) && g->catchup.source.index >= first) return;
+    catchup_want(g);
 }
 
 void catchup_peer_up(struct group *g, struct peer *p)
 {
+    p->delegation.asked.ns = 0; /* nobody could serve it meanwhile */
     if (core_peek_installs(g->raft, p->id)) catchup_send(g, p);
+}
+
+bool catchup_refills(const struct group *g, const struct peer *p)
+{
+    return p->refills.ns != 0 && env_mono(g->env).ns - p->refills.ns < REFILLS_NS;
 }
 
 void catchup_asked(struct group *g, struct peer *p, const struct rpc *m)
 {
     const struct group_checkpoint *c = &g->catchup.source;
     p->refills = env_mono(g->env);
-    if (!group_leads(g)) return;
+    if (!group_leads(g) || delegate_ask(g, p, m->index)) return;
     if (c->id != 0 && c->index >= m->index) {
         p->offered = c->id;
         peer_stream_checkpoint(p, c->id, c->index, c->term);
         return;
     }
-    g->catchup.wanted = true;
-    group_wake(g);
+    catchup_want(g);
 }
 
 /* It has another checkpoint's state, or got the log from elsewhere: from there on ours will do. */
@@ -82,12 +90,14 @@ void catchup_result(struct group *g, struct peer *p, const struct rpc *m)
     if (known) core_peek_install_at(g->raft, p->id, m->index);
 }
 
-/* That entry itself stays, too: a leader probes with it as prev. */
-log_index catchup_pin(const struct group *g, log_index keep)
+log_index catchup_pin(const struct group *g)
 {
-    const struct group_checkpoint *c = &g->catchup.source;
-    bool needed = c->index >= log_first(g->log) && c->index - 1 < keep;
-    return needed ? c->index - 1 : keep;
+    log_index first = log_first(g->log), pin = g->catchup.source.index;
+    LIST_FOREACH (n, &g->peers) {
+        log_index index = delegate_index(g, CONTAINER_OF(n, struct peer, node));
+        if (index >= first && (pin < first || index < pin)) pin = index;
+    }
+    return pin >= first ? pin : 0;
 }
 
 void group_checkpoint_fill(struct group *g, struct group_checkpoint *c)
@@ -124,6 +134,7 @@ void group_checkpoint_made(struct group *g, const struct group_checkpoint *c)
 
 void group_checkpoint_gone(struct group *g)
 {
+    if (g->catchup.source.id == 0) g->catchup.failed = env_mono(g->env);
     g->catchup.source = (struct group_checkpoint){0};
     LIST_FOREACH (n, &g->peers) {
         CONTAINER_OF(n, struct peer, node)->offered = 0;
@@ -161,7 +172,8 @@ void catchup_offered(struct group *g, struct peer *p, const struct rpc *m)
     struct catchup *c = &g->catchup;
     if (m->term != core_peek_term(g->raft) || core_peek_state(g->raft) != CORE_FOLLOWER) return;
     if (have(g, m->index, m->index_term)) {
-        claim(g, p, m->index);
+        struct peer *leader = group_peer(g, guard_leader(g));
+        claim(g, leader == NULL ? p : leader, m->index);
         if (g->o.blind == 0 || c->need == 0 || m->index < c->need) return;
     }
     c->offered = env_mono(g->env);
@@ -196,6 +208,10 @@ static void ask_refill(struct group *g)
 
 void catchup_check(struct group *g)
 {
+    LIST_FOREACH (n, &g->peers) {
+        struct peer *p = CONTAINER_OF(n, struct peer, node);
+        if (p->up && p->delegation.to != 0 && core_peek_installs(g->raft, p->id)) catchup_send(g, p);
+    }
     if (g->o.blind != 0) {
         ask_refill(g);
         return;
@@ -242,6 +258,12 @@ static void adopt(struct group *g)
 }
 
 /* ---- both ---- */
+
+void catchup_want(struct group *g)
+{
+    g->catchup.wanted = true;
+    group_wake(g);
+}
 
 void catchup_turn(struct group *g)
 {

@@ -13,6 +13,7 @@ struct peer;
 struct catchup {
     struct group_checkpoint source; /* ours, that others may fetch; id 0: none, or being made */
     bool wanted;                    /* a follower needs one: to be asked for in this turn */
+    struct mono failed;             /* when one couldn't be made; 0: never */
     log_index fetching;             /* what this node fetches is at; 0: nothing */
     bool fetched;                   /* it is here, durable: to be adopted when all is idle */
     struct group_checkpoint here;
@@ -32,15 +33,19 @@ void catchup_result(struct group *g, struct peer *p, const struct rpc *m);
 void catchup_peer_up(struct group *g, struct peer *p);
 /* A blind peer wants a checkpoint, whatever the core thinks of its log. */
 void catchup_asked(struct group *g, struct peer *p, const struct rpc *m);
-/* The last entry that may go, with what followers will need behind our checkpoint. */
-log_index catchup_pin(const struct group *g, log_index keep);
+/* Has it said so a moment ago? */
+bool catchup_refills(const struct group *g, const struct peer *p);
+/* The oldest entry of our log that somebody will go on from, behind a checkpoint; 0: none. */
+log_index catchup_pin(const struct group *g);
 /* ---- as follower ---- */
 void catchup_offered(struct group *g, struct peer *p, const struct rpc *m);
 /* An AppendEntries went through the core. */
 void catchup_heard(struct group *g, struct peer *p, const struct incoming *a);
-/* Every second: is what is fetched still needed? */
-void catchup_check(struct group *g);
 /* ---- both ---- */
+/* A newer checkpoint than ours is asked for at the end of the turn. */
+void catchup_want(struct group *g);
+/* Every second: asks again for what is needed, and ends a fetch that isn't. */
+void catchup_check(struct group *g);
 void catchup_turn(struct group *g);
 /* At the start, when a record says so: the log begins behind the checkpoint. */
 void catchup_adopt(struct group *g);

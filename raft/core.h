@@ -4,6 +4,7 @@
 #include "raft/catchup.h"
 #include "raft/clock.h"
 #include "raft/core_peek.h"
+#include "raft/delegate.h"
 #include "raft/group.h"
 #include "raft/guard.h"
 #include "raft/handles.h"
@@ -43,6 +44,7 @@ struct peer {
     struct read_ask ask;
     uint64_t offered;    /* the checkpoint it was offered last; 0: none */
     struct mono refills; /* when it said last that its state is damaged; 0: never */
+    struct delegation delegation;
     bool malformed_told; /* said once */
     struct stream stream;
     struct membership_peer member;

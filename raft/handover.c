@@ -12,7 +12,6 @@
 #include "store/base/logger.h"
 
 #define HANDOVER_NS (3 * NS_PER_S)
-#define REFILLS_NS (3 * NS_PER_S) /* it says so every second */
 
 void handover_start(struct group *g, node_id wanted, void (*done)(void *ctx), void *ctx)
 {
@@ -59,8 +58,7 @@ static node_id candidate(struct group *g, bool *any)
         struct peer *p = CONTAINER_OF(n, struct peer, node);
         if (!core_peek_voter(g->raft, p->id)) continue;
         if (g->handover.wanted != 0 && p->id != g->handover.wanted) continue;
-        bool refills = p->refills.ns != 0 && env_mono(g->env).ns - p->refills.ns < REFILLS_NS;
-        if (!p->up || refills) continue; /* that one would only hand over again */
+        if (!p->up || catchup_refills(g, p)) continue; /* that one would only hand over again */
         *any = true;
         if (p->acked < core_peek_last(g->raft)) continue;
         bool chosen = p->id == g->handover.tried ? best == 0 : env_random(g->env) % ++others == 0;

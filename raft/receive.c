@@ -211,45 +211,16 @@ static void receive_timeout_now(struct group *g, struct peer *p, const struct rp
     if (!guard_cand_late(g, p, m)) receive_deliver(g, p, m);
 }
 
-static void receive_keepalive(struct group *g, struct peer *p, const struct rpc *m)
-{
-    guard_contact(g, p, m);
-}
-
-static void receive_membership(struct group *g, struct peer *p, const struct rpc *m)
-{
-    membership_recv(g, p, m);
-}
-
-static void receive_clock(struct group *g, struct peer *p, const struct rpc *m)
-{
-    clock_recv(g, p, m);
-}
-
-static void receive_read(struct group *g, struct peer *p, const struct rpc *m)
-{
-    read_index_recv(g, p, m);
-}
-
-static void receive_checkpoint(struct group *g, struct peer *p, const struct rpc *m)
-{
-    catchup_offered(g, p, m);
-}
-
-static void receive_refill(struct group *g, struct peer *p, const struct rpc *m)
-{
-    catchup_asked(g, p, m);
-}
-
 static void (*const receivers[RPC_TYPES])(struct group *, struct peer *, const struct rpc *) = {
     [RPC_APPEND_RESULT] = receive_result, [RPC_VOTE] = receive_vote,
     [RPC_VOTE_RESULT] = receive_deliver,  [RPC_TIMEOUT_NOW] = receive_timeout_now,
-    [RPC_KEEPALIVE] = receive_keepalive,  [RPC_KEEPALIVE_ECHO] = receive_keepalive,
-    [RPC_READ_PROBE] = receive_read,      [RPC_READ_ANSWER] = receive_read,
-    [RPC_READ_ASK] = receive_read,        [RPC_READ_INDEX] = receive_read,
-    [RPC_ABSENT] = receive_membership,    [RPC_JOIN] = receive_membership,
-    [RPC_NO_MEMBER] = receive_membership, [RPC_CHECKPOINT] = receive_checkpoint,
-    [RPC_REFILL] = receive_refill,        [RPC_CLOCK] = receive_clock,
+    [RPC_KEEPALIVE] = guard_contact,      [RPC_KEEPALIVE_ECHO] = guard_contact,
+    [RPC_READ_PROBE] = read_index_recv,   [RPC_READ_ANSWER] = read_index_recv,
+    [RPC_READ_ASK] = read_index_recv,     [RPC_READ_INDEX] = read_index_recv,
+    [RPC_ABSENT] = membership_recv,       [RPC_JOIN] = membership_recv,
+    [RPC_NO_MEMBER] = membership_recv,    [RPC_CHECKPOINT] = catchup_offered,
+    [RPC_REFILL] = catchup_asked,         [RPC_CLOCK] = clock_recv,
+    [RPC_DELEGATE] = delegate_asked,      [RPC_DELEGATE_RESULT] = delegate_result,
 };
 
 static int receive_small(struct group *g, struct peer *p, struct slice message)

@@ -41,6 +41,8 @@ static const uint8_t rpc_fields[RPC_TYPES] = {
     [RPC_CLOCK]          = NUMBER,
     [RPC_CHECKPOINT]     = TERM | NUMBER | INDEX | INDEX_TERM,
     [RPC_REFILL]         = INDEX,
+    [RPC_DELEGATE]       = TERM | INDEX | CANDIDATE,
+    [RPC_DELEGATE_RESULT] = TERM | INDEX | CANDIDATE,
 };
 /* clang-format on */
 

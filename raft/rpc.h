@@ -39,6 +39,8 @@ enum rpc_type {
     RPC_CHECKPOINT, /* term, number (its id), index, index_term: fetch this, your log is too old */
     RPC_REFILL,     /* index: my state is damaged, a checkpoint there or later would mend it */
     RPC_CLOCK,  /* number: ns since 1970, by the sender's clock */
+    RPC_DELEGATE, /* term, candidate, index: offer that node a checkpoint there or later */
+    RPC_DELEGATE_RESULT, /* term, candidate, index of the one that is made or offered */
     RPC_TYPES
 };
 enum rpc_flag {

@@ -45,7 +45,7 @@ void snapshot_peer_up(struct group *g, struct peer *p)
  * what a slow follower lacks all the same (pinned). */
 static bool all_here(const struct group *g)
 {
-    if (g->catchup.source.index != 0) return false;
+    if (g->catchup.source.index != 0 || catchup_pin(g) != 0) return false;
     for (size_t i = 0; i < core_peek_servers(g->raft); i++) {
         node_id id = core_peek_server(g->raft, i).id;
         const struct peer *p = group_peer(g, id);
@@ -90,7 +90,7 @@ static bool lives(const struct group *g, const struct peer *p)
     return heard || (p->up && core_peek_member(g->raft, p->id));
 }
 
-/* A follower that lives and is behind keeps what it needs, and so does one that fetches our
+/* A follower that lives and is behind keeps what it needs, and so does one that fetches a
  * checkpoint, from that on; as long as that is not out of proportion. One slow follower must not
  * fill the disks of those who lead it, one after the other. Who is behind the log's begin is helped
  * by none of it. Who doesn't lead keeps it, too: it may have to, and of three nodes the slow one may
@@ -100,7 +100,8 @@ static log_index pinned(struct group *g, log_index keep)
     if (disk_fills(g)) return keep;
     if (log_total_bytes(g->log) / 3 > g->o.log_bytes_max) return keep;
     if (entries_of(g) > LIMIT_LOG_ENTRIES) return keep;
-    keep = catchup_pin(g, keep);
+    log_index pin = catchup_pin(g); /* that entry itself stays: a leader probes with it as prev */
+    if (pin != 0 && pin - 1 < keep) keep = pin - 1;
     LIST_FOREACH (n, &g->peers) {
         const struct peer *p = CONTAINER_OF(n, struct peer, node);
         log_index has = core_peek_leads(g->raft) && p->acked != 0 ? p->acked : p->applied;

@@ -77,6 +77,7 @@ def test_a_node_that_was_away_for_longer_than_the_log_catches_up(env):
     away.start()
     eventually(lambda: HERE in away.log(), 60, "the checkpoint")
     pid = away.process.pid
+    assert "a checkpoint at" in follower_of(others)[0].log() or sum(n.log().count("leader in term") for n in nodes) > 1
     away.wait_ready()
     eventually(lambda: caught_up(away, others[0]) or reads_all(away, 1500), 30, "the node that was away")
     time.sleep(1)

@@ -1,0 +1,97 @@
+/* delegate.c - see delegate.h.
+ *
+ * The leader asks again and again; the follower remembers nothing of it: each question has it make
+ * a checkpoint, or offer the one it has, and say where that is. Whatever goes wrong (no link between
+ * the two, a disk that hangs, an older version) is silence, and then the leader serves. */
+#include "raft/delegate.h"
+
+#include "raft/core.h"
+
+#define ANSWER_NS (5 * NS_PER_S) /* the first one waits for a state flush */
+#define KEEP_NS (60 * NS_PER_S)  /* whoever fetched it has restarted by then */
+#define HANGS_NS (1 * NS_PER_S)
+
+/* ---- as leader ---- */
+
+/* The lowest id, so that all who need one get the same, also from the next leader. */
+static node_id choose(const struct group *g, const struct peer *p)
+{
+    node_id best = 0;
+    LIST_FOREACH (n, &g->peers) {
+        const struct peer *other = CONTAINER_OF(n, struct peer, node);
+        if (other == p || !other->up || !core_peek_member(g->raft, other->id)) continue;
+        if (other->acked < log_first(g->log) || catchup_refills(g, other)) continue;
+        if (best == 0 || other->id < best) best = other->id;
+    }
+    return best;
+}
+
+bool delegate_ask(struct group *g, struct peer *p, log_index need)
+{
+    struct delegation *d = &p->delegation;
+    struct mono now = env_mono(g->env);
+    if (g->o.blind != 0) return true; /* its successor will see to it */
+    if (now.ns >= d->until.ns) {
+        bool have_one = g->catchup.source.index >= need || p->offered != 0;
+        *d = (struct delegation){.to = have_one ? 0 : choose(g, p), .index = need};
+        if (d->to != 0) d->until.ns = now.ns + KEEP_NS;
+    }
+    if (d->to == 0) return false;
+    if (!p->up) return true;
+    if (d->asked.ns == 0) d->asked = now;
+    struct peer *to = group_peer(g, d->to);
+    if (to == NULL || !to->up || now.ns - d->asked.ns > ANSWER_NS) {
+        d->to = 0;
+        if (!d->answered) d->index = 0; /* else p may have all of it by now */
+        return false;
+    }
+    struct rpc m = {
+        .type = RPC_DELEGATE, .term = core_peek_term(g->raft), .candidate = p->id, .index = need};
+    io_send(g, to, &m, false);
+    return true;
+}
+
+void delegate_result(struct group *g, struct peer *from, const struct rpc *m)
+{
+    struct peer *p = group_peer(g, m->candidate);
+    if (p == NULL || p->delegation.to != from->id || m->term != core_peek_term(g->raft)) return;
+    p->delegation = (struct delegation){.to = from->id,
+                                        .index = m->index,
+                                        .until = {env_mono(g->env).ns + KEEP_NS},
+                                        .answered = true};
+}
+
+log_index delegate_index(const struct group *g, const struct peer *p)
+{
+    return env_mono(g->env).ns < p->delegation.until.ns ? p->delegation.index : 0;
+}
+
+/* ---- as follower ---- */
+
+static bool can_serve(const struct group *g, log_index need)
+{
+    struct mono failed = g->catchup.failed;
+    if (failed.ns != 0 && env_mono(g->env).ns - failed.ns < KEEP_NS) return false;
+    if (group_log_writing_ns(g) > HANGS_NS || group_apply_waiting_ns(g) > HANGS_NS) return false;
+    return g->o.blind == 0 && g->pump.index >= need;
+}
+
+void delegate_asked(struct group *g, struct peer *from, const struct rpc *m)
+{
+    const struct group_checkpoint *c = &g->catchup.source;
+    struct peer *p = group_peer(g, m->candidate);
+    if (m->term != core_peek_term(g->raft) || from->id != guard_leader(g)) return;
+    if (p == NULL || !p->up || !can_serve(g, m->index)) return;
+    struct rpc out = {.type = RPC_CHECKPOINT,
+                      .term = m->term,
+                      .number = c->id,
+                      .index = c->index,
+                      .index_term = c->term,
+                      .candidate = p->id};
+    if (c->id != 0 && c->index >= m->index)
+        io_send(g, p, &out, false);
+    else
+        catchup_want(g);
+    out.type = RPC_DELEGATE_RESULT;
+    if (c->index != 0) io_send(g, from, &out, false);
+}
