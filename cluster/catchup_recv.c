@@ -26,8 +26,9 @@
 #define TICK_NS (500 * NS_PER_MS)
 #define ASK_NS (2 * NS_PER_S)     /* of silence: asked again */
 #define SILENCE_NS (5 * NS_PER_S) /* the source is gone */
+#define AGAIN_NS (4 * NS_PER_S)   /* after one that there was no room for */
 #define KEEP_NS (600 * NS_PER_S)
-#define RESERVE_SHARE 8 /* of the disk */
+#define RESERVE_SHARE 24 /* of the disk: less than its source keeps free */
 #define RESERVE_MAX GIB(5)
 #define PATH_BYTES_MAX 4096
 
@@ -74,6 +75,7 @@ struct catchup_recv {
     size_t chunks, writes;         /* asked for and not written; being written */
     struct list writing;
     struct mono heard;
+    struct mono again; /* no offer is taken before */
     struct env_timer tick;
     struct env_worker *worker;
     struct env_job job; /* preparing, ending, the record */
@@ -84,6 +86,7 @@ struct catchup_recv {
     struct env_file *file;
     struct manifest job_manifest;
     bool *job_there;
+    uint64_t lacking; /* bytes of room */
     char *record_dir;
     void (*recorded)(void *ctx);
     void *recorded_ctx;
@@ -153,16 +156,16 @@ static void close_file(struct catchup_recv *r)
 
 /* A node that fills its own disk ends for lack of room (cmd/disk_watch.h), and would again after
  * each start. So much stays free at least. */
-static bool fits(struct catchup_recv *r)
+static uint64_t room_lacking(struct catchup_recv *r)
 {
-    uint64_t total = 0, left = 0, needed = 0;
-    if (r->env->ops->disk_space(r->env, r->dir, &total, &left) != 0) return true;
-    uint64_t reserve = total / RESERVE_SHARE < RESERVE_MAX ? total / RESERVE_SHARE : RESERVE_MAX;
+    uint64_t total = 0, left = 0;
+    if (r->env->ops->disk_space(r->env, r->dir, &total, &left) != 0) return 0;
+    uint64_t needed = total / RESERVE_SHARE < RESERVE_MAX ? total / RESERVE_SHARE : RESERVE_MAX;
     for (size_t i = 0; i < r->job_manifest.count; i++) {
         uint64_t bytes = r->job_there[i] ? 0 : r->job_manifest.files[i].bytes;
         needed = bytes < UINT64_MAX - needed ? needed + bytes : UINT64_MAX;
     }
-    return left > reserve && needed < left - reserve;
+    return needed > left ? needed - left : 0;
 }
 
 /* Files of another maker go before the new list is written: with it they would count. */
@@ -178,7 +181,8 @@ static void prepare_run(struct env_job *job)
                 old.maker == r->job_manifest.maker;
     manifest_free(&old);
     if (r->rc == 0) r->rc = keep_or_remove(r, &found, same);
-    if (r->rc == 0 && !fits(r)) r->rc = E_FULL;
+    r->lacking = r->rc == 0 || r->rc == E_FULL ? room_lacking(r) : 0;
+    if (r->lacking != 0) r->rc = E_FULL;
     if (r->rc == 0) r->rc = manifest_store(r->env, r->dir, MANIFEST_NAME, &r->job_manifest);
     if (r->rc == E_FULL) adopt_remove(r->env, r->dir);
     names_free(&found);
@@ -381,17 +385,24 @@ static void pull(struct catchup_recv *r)
     submit(r, end_run, end_done);
 }
 
+static void no_room(struct catchup_recv *r)
+{
+    LOG_CODE(ERR, LOG_DISK_FULL,
+             "Catch-up: there is no room for the checkpoint in %s, %llu MiB more are needed: this "
+             "node stays behind until there is",
+             r->dir, (unsigned long long)(r->lacking >> 20) + 1);
+    idle(r, NULL);
+    r->again.ns = env_mono(r->env).ns + AGAIN_NS;
+    if (r->o.no_room != NULL && r->lacking != 0) r->o.no_room(r->o.ctx, r->source, r->lacking);
+}
+
 static void prepare_done(struct env_job *job)
 {
     struct catchup_recv *r = CONTAINER_OF(job, struct catchup_recv, job);
     r->job_busy = false;
     if (r->job_fetch != r->fetch) return;
     if (r->rc == E_FULL) {
-        LOG_CODE(ERR, LOG_DISK_FULL,
-                 "Catch-up: there is no room for the checkpoint in %s: this node stays behind "
-                 "until there is",
-                 r->dir);
-        idle(r, NULL);
+        no_room(r);
         return;
     }
     if (r->rc != 0) {
@@ -520,6 +531,7 @@ static void begin(struct catchup_recv *r, const struct recv_offer *offer)
 log_index catchup_recv_offer(struct catchup_recv *r, node_id source, uint64_t id, log_index index)
 {
     struct recv_offer offer = {.source = source, .id = id, .index = index};
+    if (env_mono(r->env).ns < r->again.ns) return r->index;
     if (r->state == RECV_IDLE)
         begin(r, &offer);
     else if (id != r->id)

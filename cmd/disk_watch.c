@@ -36,7 +36,7 @@ struct disk_watch {
     struct disk_watch_options o;
     struct env_timer timer;
     uint64_t total, left; /* of the disk; left: less what is still to be written */
-    bool critical, full, apart;
+    bool critical, full, paused, apart;
     struct mono urged_at;
     struct trouble troubles[DISK_TROUBLES];
 };
@@ -53,6 +53,7 @@ static void look(struct disk_watch *d)
     uint64_t left = 0, unwritten = d->o.unwritten(d->o.ctx);
     bool *low = &d->troubles[DISK_LOW].here;
     d->troubles[DISK_HANGS].here = d->o.writing(d->o.ctx) > HANGS_NS;
+    d->troubles[DISK_LOG_FULL].here = d->o.log_full(d->o.ctx);
     int rc = d->o.env->ops->disk_space(d->o.env, d->o.dir, &d->total, &left);
     if (rc != 0) return; /* as it was */
     d->left = left > unwritten ? left - unwritten : 0;
@@ -98,14 +99,17 @@ void disk_watch_heard(struct disk_watch *d, node_id from, enum disk_trouble what
     t->heard[at] = (struct heard){.id = from, .when = env_mono(d->o.env)};
 }
 
+static void decide_pause(struct disk_watch *d);
+
 static void take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
 {
     struct reader r = reader_of(body.at, body.bytes);
     uint8_t what = reader_u8(&r);
     bool there = reader_u8(&r) != 0;
     (void)lane;
-    if (!r.bad && (what == DISK_LOW || what == DISK_HANGS))
-        disk_watch_heard(ctx, from->id, what, there);
+    if (r.bad || what < DISK_LOW || what >= DISK_TROUBLES) return;
+    disk_watch_heard(ctx, from->id, what, there);
+    decide_pause(ctx);
 }
 
 static bool has(const struct disk_watch *d, enum disk_trouble what, node_id id)
@@ -119,17 +123,21 @@ static bool has(const struct disk_watch *d, enum disk_trouble what, node_id id)
     return false;
 }
 
-/* Those without it are no majority. */
+/* Those without it are no majority. Who is away helps nobody, but isn't the disks' fault either. */
 static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
 {
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members)), voters = 0, good = 0;
+    bool any = false;
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) continue;
         voters++;
-        good += !has(d, what, members[i].id);
+        if (members[i].away) continue;
+        bool troubled = has(d, what, members[i].id);
+        any |= troubled;
+        good += !troubled;
     }
-    return voters != 0 && good < voters / 2 + 1;
+    return any && good < voters / 2 + 1;
 }
 
 /* ---- what follows ---- */
@@ -141,6 +149,18 @@ static bool must_go(const struct disk_watch *d, bool full)
         !majority_has(d, DISK_HANGS))
         return true;
     return !full && (d->apart ? d->troubles[DISK_LOW].here : d->critical);
+}
+
+static void decide_pause(struct disk_watch *d)
+{
+    bool paused = majority_has(d, DISK_LOG_FULL);
+    if (paused == d->paused) return;
+    d->paused = paused;
+    if (paused)
+        LOG_CODE(ERR, LOG_DISK_FULL,
+                 "no disk space is left for the Raft log: acks and deletes wait, too, until there "
+                 "is room again; reads go on");
+    d->o.pause(d->o.ctx, paused);
 }
 
 static void decide(struct disk_watch *d)
@@ -187,14 +207,20 @@ static void tick(struct env_timer *t)
     uint64_t now = env_mono(d->o.env).ns;
     look(d);
     env_timer_start(t, next_look(d));
-    tell(d, DISK_LOW);
-    tell(d, DISK_HANGS);
+    for (enum disk_trouble what = DISK_LOW; what < DISK_TROUBLES; what++)
+        tell(d, what);
+    decide_pause(d);
     decide(d);
     bool low = d->troubles[DISK_LOW].here;
     if (!(low || d->apart) || now - d->urged_at.ns < URGE_NS) return;
     d->urged_at = (struct mono){now};
     if (d->apart) d->o.apart(d->o.ctx, true);
     if (low) d->o.low(d->o.ctx);
+}
+
+void disk_watch_written(struct disk_watch *d)
+{
+    if (!d->troubles[DISK_LOG_FULL].here && d->o.log_full(d->o.ctx)) env_timer_start(&d->timer, 0);
 }
 
 struct disk_watch *disk_watch_new(const struct disk_watch_options *o)

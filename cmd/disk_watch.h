@@ -5,8 +5,10 @@
  *   low       free is below the reserve: publishes should stop
  *   critical  below a quarter of it: what is written may soon have to wait for room
  *   hangs     a write that somebody waits for takes seconds, as with storage behind a network
+ *   log full  the Raft log can't grow, and is about to use up what it has. When that is so on most
+ *             nodes all writes wait: the rest is kept for elections, since reads need a leader
  *
- * Nodes tell each other when they are low, or hang (FRAME_DISK, on the control lane: u8 disk_trouble,
+ * Nodes tell each other of all but `critical` (FRAME_DISK, on the control lane: u8 disk_trouble,
  * u8 whether it is so), and each refuses publishes when those who are not low are no majority of the
  * voters. A node that is critical, or hangs, while the others go on gets out of the way: it would
  * fall behind them, and its clients with it. All of it ends by itself. Thread: loop; asks the file
@@ -20,7 +22,7 @@
 #include "store/base/env.h"
 
 struct disk_watch;
-enum disk_trouble { DISK_LOW = 1, DISK_HANGS, DISK_TROUBLES };
+enum disk_trouble { DISK_LOW = 1, DISK_HANGS, DISK_LOG_FULL, DISK_TROUBLES };
 
 struct disk_watch_options {
     struct env *env;
@@ -31,6 +33,8 @@ struct disk_watch_options {
     size_t (*members)(void *ctx, struct group_member *out, size_t max);
     uint64_t (*unwritten)(void *ctx);   /* bytes that are still to be written */
     uint64_t (*writing)(void *ctx);     /* ns that the slowest write is waited for */
+    bool (*log_full)(void *ctx);
+    void (*pause)(void *ctx, bool paused); /* nothing is to be added to the log; or again */
     void (*full)(void *ctx, bool full); /* publishes are refused from now on; or taken again */
     void (*low)(void *ctx);             /* once a second while this node is low: make room */
     /* The others had better serve, said once a second while it is so; or this node may again. */
@@ -39,4 +43,6 @@ struct disk_watch_options {
 };
 struct disk_watch *disk_watch_new(const struct disk_watch_options *o);
 void disk_watch_free(struct disk_watch *d); /* NULL is harmless */
+/* After each write to the log: what is left of that may not last until the next look. */
+void disk_watch_written(struct disk_watch *d);
 void disk_watch_heard(struct disk_watch *d, node_id from, enum disk_trouble what, bool there);

@@ -102,6 +102,7 @@ static void sm_pass(void *ctx, log_index index, log_term term)
 {
     struct node *n = ctx;
     state_pass(n->state, index, term);
+    node_life_passed(&n->life, n->group, n->self);
     applied(n, index);
 }
 static void sm_log_durable(void *ctx, log_index index)
@@ -109,6 +110,7 @@ static void sm_log_durable(void *ctx, log_index index)
     struct node *n = ctx;
     node_catchup_log_durable(n->catchup, index);
     node_flush_log_durable(&n->flush, index);
+    node_disk_log_durable(n->disk);
 }
 static void idle_flush(struct env_timer *t)
 {
@@ -175,6 +177,11 @@ static void cannot_be_copied(void *ctx)
 {
     give_up_state(ctx, "no copy of it can be opened\n");
 }
+static void no_room_for_a_copy(void *ctx, uint64_t bytes)
+{
+    struct node *n = ctx;
+    if (node_life_make_room(&n->life, bytes)) give_up_state(n, "it makes way for a newer one\n");
+}
 
 static int finish_adoption(struct node *n, const char *dir)
 {
@@ -184,6 +191,7 @@ static int finish_adoption(struct node *n, const char *dir)
                                       .kv_ctx = n->o.kv_ctx,
                                       .flush = flush_for_checkpoint,
                                       .damaged = cannot_be_copied,
+                                      .no_room = no_room_for_a_copy,
                                       .ctx = n,
                                       .restart = n->o.restart,
                                       .restart_ctx = n->o.ctx};

@@ -153,6 +153,14 @@ static void recv_fetched(void *ctx, const struct group_checkpoint *at)
     group_checkpoint_fetched(c->group, at);
 }
 
+/* A follower serves only for a leader that has a state itself (raft/delegate.h). */
+static void recv_no_room(void *ctx, node_id source, uint64_t bytes)
+{
+    struct node_catchup *c = ctx;
+    node_id leader = group_leader(c->group);
+    if (leader != 0 && leader != source) c->o.no_room(c->o.ctx, bytes);
+}
+
 /* ---- the group's seam ---- */
 
 static void seam_make(void *ctx)
@@ -273,6 +281,7 @@ void node_catchup_start(struct node_catchup *c,
                                       .dir = dir,
                                       .verify = recv_verify,
                                       .fetched = recv_fetched,
+                                      .no_room = recv_no_room,
                                       .ctx = c};
     c->recv = catchup_recv_new(&ro);
     cluster_on(cluster, FRAME_CATCHUP, on_frame, c);

@@ -23,6 +23,8 @@ struct node_catchup_options {
     /* This node's own files are damaged: nobody can open a copy of them, nor could its next start.
      * Told each time that a copy is needed. */
     void (*damaged)(void *ctx);
+    /* The disk lacks so many bytes for a copy of a state that at least two others have. */
+    void (*no_room)(void *ctx, uint64_t bytes);
     void *ctx;
     /* A checkpoint is to be adopted, its record is durable: the process must start again. */
     void (*restart)(void *ctx);

@@ -26,6 +26,18 @@ static uint64_t writing(void *ctx)
     return apply > log + FLUSH_NS ? apply - FLUSH_NS : log;
 }
 
+static bool log_is_full(void *ctx)
+{
+    struct node_disk *d = ctx;
+    return group_log_full(d->o.group);
+}
+
+static void pause_log(void *ctx, bool paused)
+{
+    struct node_disk *d = ctx;
+    propose_pause(d->o.group, paused);
+}
+
 static size_t members(void *ctx, struct group_member *out, size_t max)
 {
     struct node_disk *d = ctx;
@@ -66,12 +78,19 @@ struct node_disk *node_disk_new(const struct node_disk_options *o)
                                    .members = members,
                                    .unwritten = unwritten,
                                    .writing = writing,
+                                   .log_full = log_is_full,
+                                   .pause = pause_log,
                                    .full = full,
                                    .low = low,
                                    .apart = apart,
                                    .ctx = d};
     d->watch = disk_watch_new(&w);
     return d;
+}
+
+void node_disk_log_durable(struct node_disk *d)
+{
+    if (d != NULL) disk_watch_written(d->watch);
 }
 
 void node_disk_free(struct node_disk *d)

@@ -27,3 +27,5 @@ void node_disk_free(struct node_disk *d);
 /* After so many bytes of log a state flush is due: the log goes only as far as the state is
  * durable, so on a small disk that must be more often. 0: the store's own default. */
 uint64_t node_disk_flush_bytes(struct env *env, const char *dir);
+/* The log was written to. NULL is harmless. */
+void node_disk_log_durable(struct node_disk *d);

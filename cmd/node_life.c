@@ -195,6 +195,20 @@ void node_life_give_up(struct node_life *l, struct group *g)
     l->restart(l->ctx);
 }
 
+bool node_life_make_room(struct node_life *l, uint64_t bytes)
+{
+    struct quarantine *q = &l->quarantine;
+    uint64_t aside = quarantine_bytes(q);
+    if (aside < bytes) {
+        if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
+        if (!l->refilling) return true;
+        quarantine_mark(q, QUARANTINE_DIFFERS ": it has made way for a copy\n");
+        if (!quarantine_differs(q) || quarantine_set_aside(q, "data") != 0) return false;
+    }
+    quarantine_make_room(q, bytes);
+    return false;
+}
+
 static void write_run(struct env_job *job)
 {
     struct node_life *l = CONTAINER_OF(job, struct node_life, job);
@@ -252,6 +266,23 @@ bool node_life_removed(struct env *env, const char *store_dir)
     return true;
 }
 
+/* settled: a standby counts, too, if it will stay one. */
+static void look_whether_joined(struct node_life *l, const struct group *g, node_id self, bool settled)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = l->emptied ? group_members(g, members, ARRAY_COUNT(members)) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id != self || members[i].waits || !(members[i].voter || settled)) continue;
+        quarantine_joined(&l->quarantine);
+        l->emptied = false;
+    }
+}
+
+void node_life_passed(struct node_life *l, const struct group *g, node_id self)
+{
+    look_whether_joined(l, g, self, false);
+}
+
 void node_life_look(struct node_life *l, struct group *g, node_id self, log_index flushed)
 {
     if (group_removed(g) != 0) {
@@ -260,14 +291,8 @@ void node_life_look(struct node_life *l, struct group *g, node_id self, log_inde
     }
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = group_members(g, members, ARRAY_COUNT(members));
-    bool joined = false; /* a standby may stay one */
     node_life_give_up(l, g);
-    for (size_t i = 0; i < count; i++)
-        joined = joined || (members[i].id == self && !members[i].waits);
-    if (l->emptied && joined) {
-        quarantine_joined(&l->quarantine);
-        l->emptied = false;
-    }
+    look_whether_joined(l, g, self, true);
     if (l->refilling && group_blind_ns(g) > ALONE_NS && !quarantine_differs(&l->quarantine)) {
         try_again(l);
         return;

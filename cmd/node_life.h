@@ -53,6 +53,8 @@ NODISCARD int node_life_look_whose(const struct node_life *l);
 bool node_life_removed(struct env *env, const char *store_dir);
 /* Every ten seconds. flushed: the state is durable so far. A node that was removed starts again. */
 void node_life_look(struct node_life *l, struct group *g, node_id self, log_index flushed);
+/* An entry was applied that may have given this node its vote: its log counts from then on. */
+void node_life_passed(struct node_life *l, const struct group *g, node_id self);
 /* With a state that is `unfit` the process starts again, to fetch theirs; but first
  * somebody who is right leads. When that was noticed, and when leadership changed. */
 void node_life_give_up(struct node_life *l, struct group *g);
@@ -61,6 +63,10 @@ void node_life_give_up(struct node_life *l, struct group *g);
  * that is at work for a while was given up by mistake, and gives way to nobody.
  * peer 0: our store is an older copy of what it was, so it forgot promises, and goes aside as well. */
 void node_life_left(struct node_life *l, struct group *g, node_id peer);
+/* A peer's copy of the state needs so many bytes more. Deletes what is set aside, and then the state
+ * that the copy replaces; nothing, unless that is enough. The log stays, and with it the vote.
+ * True: the state is in use, and must be given up first. */
+bool node_life_make_room(struct node_life *l, uint64_t bytes);
 /* It is empty, and others have the data that it will get. At its next start it knows that. */
 void node_life_joining(struct node_life *l);
 /* Waits for what is being written. */

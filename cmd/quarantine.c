@@ -1,6 +1,7 @@
 #include "cmd/quarantine.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "store/base/err.h"
@@ -346,36 +347,52 @@ static void aside_name_of(void *ctx, const char *name)
     if (is_aside(name)) names_add(ctx, name);
 }
 
+uint64_t quarantine_bytes_of(const struct quarantine *q, const char *name)
+{
+    char path[PATH_BYTES];
+    return path_in(q->dir, name, path, sizeof path) ? walk(q->env, path, false) : 0;
+}
+
 uint64_t quarantine_bytes(const struct quarantine *q)
 {
     struct names aside = {0};
-    char path[PATH_BYTES];
     uint64_t bytes = 0;
     (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
-    for (size_t i = 0; i < aside.count; i++) {
-        path_in(q->dir, aside.at[i], path, sizeof path);
-        bytes += walk(q->env, path, false);
-    }
+    for (size_t i = 0; i < aside.count; i++)
+        bytes += quarantine_bytes_of(q, aside.at[i]);
     names_free(&aside);
     return bytes;
 }
 
-void quarantine_trim(struct quarantine *q)
+static int by_name(const void *a, const void *b)
 {
-    struct env *env = q->env;
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void delete_oldest(struct quarantine *q, uint64_t bytes, const char *why)
+{
     struct names aside = {0};
     char path[PATH_BYTES];
-    uint64_t total = 0, left = 0;
-    if (env->ops->disk_space(env, q->dir, &total, &left) != 0 || left >= total / FREE_SHARE) return;
-    if (quarantine_emptied(q)) return;
-    (void)env->ops->dir_list(env, q->dir, aside_name_of, &aside);
-    const char *oldest = NULL;
-    for (size_t i = 0; i < aside.count; i++)
-        if (oldest == NULL || strcmp(aside.at[i], oldest) < 0) oldest = aside.at[i];
-    if (oldest != NULL) {
-        path_in(q->dir, oldest, path, sizeof path);
-        LOG(WRN, "less than a quarter of the disk is free: deleting %s", path);
-        (void)walk(env, path, true);
+    uint64_t gone = 0;
+    (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
+    if (aside.count > 1) qsort(aside.at, aside.count, sizeof *aside.at, by_name);
+    for (size_t i = 0; i < aside.count && gone < bytes; i++) {
+        if (!path_in(q->dir, aside.at[i], path, sizeof path)) continue;
+        LOG(WRN, "%s: deleting %s", why, path);
+        gone += walk(q->env, path, true);
     }
     names_free(&aside);
+}
+
+void quarantine_make_room(struct quarantine *q, uint64_t bytes)
+{
+    delete_oldest(q, bytes, "a peer's copy needs the room");
+}
+
+void quarantine_trim(struct quarantine *q)
+{
+    uint64_t total = 0, left = 0;
+    int rc = q->env->ops->disk_space(q->env, q->dir, &total, &left);
+    if (rc != 0 || left >= total / FREE_SHARE || quarantine_emptied(q)) return;
+    delete_oldest(q, 1, "less than a quarter of the disk is free");
 }

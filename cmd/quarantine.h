@@ -13,7 +13,7 @@
  *     damaged-<time>/      log, data and the like of before, for whoever wants to look
  *
  * All within the one folder, which may be a mount point. Nothing here is deleted but what
- * quarantine_trim says. Thread: the loop; quarantine_mark: any. Calls block.
+ * quarantine_trim and quarantine_make_room say. Thread: the loop; quarantine_mark: any. Calls block.
  * Source: design.md 3.5, reliability.md appendix C. */
 #pragma once
 
@@ -68,6 +68,10 @@ bool quarantine_emptied(const struct quarantine *q);
 void quarantine_joined(struct quarantine *q);
 /* What is set aside takes so much of the disk. */
 uint64_t quarantine_bytes(const struct quarantine *q);
+/* And one folder within, by its name. */
+uint64_t quarantine_bytes_of(const struct quarantine *q, const char *name);
+/* Deletes what is set aside, the oldest first, until so many bytes are gone or nothing is left. */
+void quarantine_make_room(struct quarantine *q, uint64_t bytes);
 /* Deletes the oldest that was set aside when less than a quarter of the disk is free. Never while
  * the node is emptied: it may be the only copy. */
 void quarantine_trim(struct quarantine *q);

@@ -521,6 +521,10 @@ uint64_t group_log_writing_ns(const struct group *g)
 {
     return io_oldest_write_ns(g);
 }
+bool group_log_full(const struct group *g)
+{
+    return log_full(g->log);
+}
 uint64_t group_apply_waiting_ns(const struct group *g)
 {
     return g->pump.pending.at == NULL ? 0 : env_mono(g->env).ns - g->pump.waits.ns;
@@ -533,14 +537,19 @@ const char *group_member_name(const struct group *g, const struct core_server *s
     return now == NULL || now[0] == 0 ? members_name(s->address) : now;
 }
 
+static bool away(const struct group *g, node_id id)
+{
+    const struct peer *p = group_peer(g, id);
+    return id != g->self && (p == NULL || !p->up);
+}
+
 /* Who is away may never come back, and then gives nobody a vote. */
 static size_t standbys_there(const struct group *g)
 {
     size_t there = 0;
     for (size_t k = 0; k < core_peek_servers(g->raft); k++) {
         struct core_server s = core_peek_server(g->raft, k);
-        const struct peer *p = group_peer(g, s.id);
-        there += s.role != CORE_VOTER && (s.id == g->self || (p != NULL && p->up));
+        there += s.role != CORE_VOTER && !away(g, s.id);
     }
     return there;
 }
@@ -555,6 +564,7 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
         struct core_server s = core_peek_server(g->raft, k);
         out[k].id = s.id;
         out[k].voter = s.role == CORE_VOTER;
+        out[k].away = away(g, s.id);
         out[k].waits = !out[k].voter && grows;
         snprintf(out[k].name, sizeof out[k].name, "%s", group_member_name(g, &s));
     }

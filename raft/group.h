@@ -14,6 +14,7 @@ struct group_member {
     node_id id;
     char name[256]; /* server name */
     bool voter;
+    bool away;  /* ours: there is no link to it */
     bool waits; /* ours: no voter, but it will be one (membership.h) */
 };
 /* A copy of the replicated state as of one entry. */
@@ -106,6 +107,8 @@ log_index group_log_first(const struct group *g); /* the oldest entry kept */
 uint64_t group_log_bytes(const struct group *g);
 /* How long the oldest write to the log has been under way; 0: none is. */
 uint64_t group_log_writing_ns(const struct group *g);
+/* As log_full. */
+bool group_log_full(const struct group *g);
 /* How long the state machine has refused the next entry (E_AGAIN); 0: it doesn't. */
 uint64_t group_apply_waiting_ns(const struct group *g);
 /* By the names that they have now: one that was alone at first may have got another one since. */
@@ -150,6 +153,9 @@ void propose_close(
     struct proposal *p); /* p == NULL: result not wanted; else the caller's until done */
 /* Bytes in batches that aren't applied yet; hold publishers back above a budget. */
 uint64_t propose_outstanding(const struct group *g);
+/* While paused a leader makes no entries of commands: they wait. Elections go on, and reads,
+ * which then don't wait `behind` them. */
+void propose_pause(struct group *g, bool paused);
 /* From the state machine's watcher, while it applies a batch of this node and incarnation. */
 void propose_batch(struct group *g, uint64_t number);
 void propose_result(struct group *g, const void *result);

@@ -424,7 +424,7 @@ void guard_contact(struct group *g, struct peer *p, const struct rpc *m)
 /* Grey failure: 0.15 never commits beyond the leader's own disk, and CONTACT would keep such a
  * leader for ever. When its oldest write hangs for a second while a follower has got further, it
  * hands over; when nobody takes over, it falls silent: heartbeats that are answered from memory
- * would keep it, too. */
+ * would keep it, too. Not while most logs are full: their votes may find no room either. */
 bool guard_silent(const struct group *g)
 {
     return g->guard.behind && io_oldest_write_ns(g) > GREY_SILENT_NS;
@@ -439,7 +439,7 @@ void guard_grey(struct group *g)
         struct peer *p = CONTAINER_OF(n, struct peer, node);
         further |= p->acked > log_durable(g->log) && core_peek_voter(g->raft, p->id);
     }
-    if (!behind || !further) {
+    if (!behind || !further || g->propose.paused) {
         gd->behind = false;
         return;
     }

@@ -58,6 +58,8 @@ void log_append(struct log *l, log_term term, enum log_type type, struct slice p
 void log_truncate(struct log *l, log_index from);
 /* Stores term and vote; the number returned is what on_vote_durable tells. */
 uint64_t log_vote_store(struct log *l, struct log_vote v);
+/* The disk has no room for another segment, and at most half of the last one is left. */
+bool log_full(const struct log *l);
 /* Everything below `first` (<= last + 1) may go: recorded durably, then space is reused. */
 void log_trim(struct log *l, log_index first);
 /* Empties the log: the next entry is index + 1, whose predecessor has `term` (a checkpoint was

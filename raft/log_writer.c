@@ -149,14 +149,22 @@ static void remove_surplus(struct log *l)
     }
 }
 
-/* Zeroing a segment takes longer than a batch may wait: it is done while the open one fills. */
+/* Zeroing a segment takes longer than a batch may wait: it is done while the open one fills, and
+ * early, so that a full disk is noticed while most of that is left. */
 static void prepare_ahead(struct log *l)
 {
-    if (l->prepare.busy || l->prepare.full || l->open_page < l->open->pages / 2) return;
+    if (l->prepare.busy || l->prepare.full || l->open_page < l->open->pages / 8) return;
     for (size_t i = 0; i < l->free_count; i++) {
         if (l->free[i]->pages >= log_size_next(l)) return;
     }
     prepare(l, log_size_next(l));
+}
+
+bool log_full(const struct log *l)
+{
+    if (!l->prepare.failed || l->free_count != 0) return false;
+    bool waits = l->queue.count != 0 && !l->flight.busy && !list_linked(&l->defer.node);
+    return waits || l->open_page >= l->open->pages / 2;
 }
 
 void log_writer_recycle(struct log *l, uint32_t keep_seq)
@@ -182,11 +190,11 @@ static void prepare_done(struct env_job *job)
     p->segment = NULL;
     /* What is at hand is written on; after that writes wait for space: nothing of them is lost. */
     if (p->full) {
-        if (!p->said)
+        if (!p->failed)
             LOG_CODE(ERR, LOG_DISK_FULL, "log in %s: no space for another segment", l->dir);
         env_timer_start(&p->again, PREPARE_AGAIN_NS);
     }
-    p->said = p->full;
+    p->failed = p->full;
     kick(l);
     remove_surplus(l);
 }

@@ -522,11 +522,17 @@ static void entry_propose(struct group *g, struct slice payload)
     handles_drop(&g->handles);
 }
 
+void propose_pause(struct group *g, bool paused)
+{
+    of(g)->paused = paused;
+    group_wake(g);
+}
+
 static bool may_propose(struct group *g)
 {
     struct propose *p = of(g);
     if (!core_peek_leads(g->raft) || !g->guard.leading || g->handover.active) return false;
-    if (core_peek_transfer(g->raft) != 0) return false;
+    if (core_peek_transfer(g->raft) != 0 || p->paused) return false;
     log_index last = core_peek_last(g->raft);
     /* Entries of earlier terms first: one may have a later time than our clock, and who added to
      * them would leave its successor as much to apply (guard_replay), for as long as a load lasts. */

@@ -39,6 +39,7 @@ struct propose {
     struct mono stamped_at; /* as leader: the newest entry */
     struct list pack;       /* as leader: batches that wait for an entry */
     size_t pack_bytes;
+    bool paused;
     struct origins origins;
     struct batch *applying;
     uint32_t command;     /* of applying: whose result is next */

@@ -71,7 +71,7 @@ static struct read_index *ready(struct group *g)
     LIST_FOREACH (n, &g->reads.applying) {
         struct read_index *read = CONTAINER_OF(n, struct read_index, node);
         if (read->index > g->pump.index) return NULL;
-        if (propose_passed(g, read->own)) return read;
+        if (propose_passed(g, read->own) || g->propose.paused) return read;
     }
     return NULL;
 }

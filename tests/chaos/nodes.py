@@ -17,7 +17,6 @@ import servers
 # fault: (bytes, how it is mounted). commit=600: the file system writes what it must, hardly anything by its own timer.
 IMAGES = {"power-loss": (2 << 30, "loop,commit=600"), "fill": (256 << 20, "loop")}
 IMAGES["power-all"] = IMAGES["power-loss"]
-LOG_ROOM_BYTES = 8 << 20
 ACCOUNTS = """
 accounts { SYS { users [ {user: sys, password: sys} ] }, A { users [ {user: a, password: a} ], jetstream: enabled } }
 system_account: SYS
@@ -168,9 +167,7 @@ class Nodes:
             for node in which:
                 disks.fill(node.disk, leave)
             time.sleep(0.1)
-        # Where most logs can't take another byte nobody can be elected, and reads need a leader.
-        readable = leave >= LOG_ROOM_BYTES or len(which) * 2 < len(self)
-        for node in (self.up() or self.all) if readable else ():
+        for node in self.up() or self.all:
             servers.eventually(lambda n=node: self.ask("STREAM.MSG.GET.THREE", {"seq": 1}, node=n), 5,
                                f"a read through {node.name} while disks are full")
         for node in which:

@@ -632,3 +632,16 @@ def test_a_leader_that_can_give_no_copy_hands_over_and_heals(env):
         eventually(lambda n=node: "a peer's copy of the state takes its place" in n.log(), 60, f"{node.name}'s new state")
         check_contents(node)
     eventually(lambda: all_current(victim), 30, "three that are current")
+
+
+def test_a_node_that_has_just_joined_again_keeps_its_vote_when_its_state_is_damaged(env):
+    nodes = cluster_with_data(env)
+    node = nodes[2]
+    for kind in ("meta", "current"):
+        node.stop()
+        change(CLASSES[kind][0](node), "flip" if kind == "current" else "delete", CLASSES[kind][1], None)
+        node.start(wait=False)
+        wait_jetstream(node, 60)
+        eventually(lambda: all_current(node), 60, "three that are current")
+        check_contents(node)
+    assert node.log().count("under a new identity") == 1 and "its log votes on" in node.log()

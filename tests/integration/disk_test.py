@@ -3,8 +3,10 @@ import os
 import time
 
 import disks
+from catchup_test import follower_of
 from cluster_test import make
-from natsraw import ApiError, Closed
+from damage_test import CLASSES, change
+from natsraw import ApiError, Closed, Timeout
 from runner import Skip
 from servers import Cluster, eventually, wait_jetstream
 
@@ -154,9 +156,9 @@ def one_full_then_all(nodes, folders):
         holds_all(node, acked)
 
 
-def on_disks(env, kind, test):
+def on_disks(env, kind, test, *args):
     """A cluster whose nodes have a disk of this kind each."""
-    cluster = Cluster(env.binary, env.folder)
+    cluster = Cluster(env.binary, env.folder, args=args)
     env.started.extend(cluster)
     own = [kind(n.store) for n in cluster]
     try:
@@ -174,6 +176,64 @@ def on_disks(env, kind, test):
 
 def test_full_disks_in_a_cluster(env):
     on_disks(env, disks.SmallDisk, lambda nodes, own: one_full_then_all(nodes, [d.folder for d in own]))
+
+
+def no_byte_left(nodes, own):
+    make(nodes[0], allow_direct=True)
+    client, acked = nodes[0].client(), {}
+    publish(nodes[0], acked, 5)
+    try:
+        for number in range(100000):  # what isn't refused uses the log up
+            for disk in own:
+                disks.fill(disk.folder)
+            client.api("CONSUMER.DURABLE.CREATE.S.D", {"stream_name": "S", "config": {
+                "durable_name": "D", "ack_policy": "explicit", "description": str(number)}}, timeout=4)
+    except Timeout:
+        pass
+    assert "no disk space is left for the Raft log" in nodes[0].log()
+    name = nodes[1].client().api("STREAM.INFO.S")["cluster"]["leader"]
+    leader = next(n for n in nodes if n.name == name)
+    leader.kill()
+    others = [n for n in nodes if n is not leader]
+    for node in others:
+        holds_all(node, acked)
+        assert node.client().api("STREAM.INFO.S")["cluster"]["leader"] != name
+    for disk in own:
+        disks.free(disk.folder)
+    publish(others[0], acked, 5)
+
+
+def test_reads_and_elections_go_on_when_no_disk_has_a_byte_left(env):
+    on_disks(env, disks.SmallDisk, no_byte_left)
+
+
+def more_than_half_full(nodes, _):
+    def publish_megabytes(through, count):
+        client = through.client()
+        for _ in range(count * 4):
+            client.js_pub("s.p", os.urandom(1 << 18), 20)
+
+    def heals(times):
+        node.start(wait=False)
+        eventually(lambda: node.log().count("needs the room") >= times, 60, "that it makes room")
+        eventually(lambda: all_current(nodes), 60, "that all are well")
+        holds_all(node, acked)
+
+    make(nodes[0], allow_direct=True)
+    (node, others), acked = follower_of(nodes), {}
+    publish(node, acked, 5)
+    publish_megabytes(node, 170)
+    node.stop()
+    publish_megabytes(others[0], 40)
+    heals(1)  # its state is too old
+    node.stop()
+    change(CLASSES["meta"][0](node), "delete", None, None)
+    heals(2)  # all is set aside
+
+
+def test_a_node_whose_data_takes_most_of_its_disk_makes_room_for_a_copy(env):
+    on_disks(env, lambda store: disks.SmallDisk(store, "400m"), more_than_half_full,
+             "-c", env.file("small.conf", "jetstream { raft_log_max: 1MB }\n"))
 
 
 def one_hangs_then_all(nodes, own):

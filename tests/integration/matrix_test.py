@@ -69,6 +69,8 @@ class Matrix:
         node.start(wait=False)
         wait_jetstream(node, HEALED_S)
         check_contents(node)
+        if kind in ("blocks", "state"):  # or the next cells hit the other copies of what nobody has read yet
+            eventually(lambda: contents(node, "T"), HEALED_S, f"the other stream through {node.name}")
         eventually(lambda: all_current(other), HEALED_S, "three that are current")
         return time.monotonic() - start
 

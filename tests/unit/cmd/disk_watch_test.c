@@ -19,7 +19,8 @@ static struct {
     struct disk_watch *watch;
     uint64_t total, left, unwritten, writing_ns;
     size_t voters;
-    bool full;
+    node_id away;
+    bool full, log_full, paused;
     unsigned lows;
 } t;
 
@@ -45,7 +46,7 @@ static size_t members(void *ctx, struct group_member *out, size_t max)
     (void)ctx;
     assert_true(t.voters <= max);
     for (size_t i = 0; i < t.voters; i++)
-        out[i] = (struct group_member){.id = i + 1, .voter = true};
+        out[i] = (struct group_member){.id = i + 1, .voter = true, .away = i + 1 == t.away};
     return t.voters;
 }
 static void full(void *ctx, bool now)
@@ -53,6 +54,16 @@ static void full(void *ctx, bool now)
     (void)ctx;
     assert_true(now != t.full);
     t.full = now;
+}
+static bool log_is_full(void *ctx)
+{
+    (void)ctx;
+    return t.log_full;
+}
+static void pause_log(void *ctx, bool paused)
+{
+    (void)ctx;
+    t.paused = paused;
 }
 static void low(void *ctx)
 {
@@ -81,7 +92,8 @@ static int setup(void **state)
     t.left = GIB(50);
     t.unwritten = t.writing_ns = 0;
     t.voters = 1;
-    t.full = false;
+    t.away = 0;
+    t.full = t.log_full = t.paused = false;
     t.lows = 0;
     logger_redirect(quiet);
     struct disk_watch_options o = {.env = t.env,
@@ -91,6 +103,8 @@ static int setup(void **state)
                                    .members = members,
                                    .unwritten = unwritten,
                                    .writing = writing,
+                                   .log_full = log_is_full,
+                                   .pause = pause_log,
                                    .full = full,
                                    .low = low,
                                    .apart = apart};
@@ -208,6 +222,33 @@ static void a_write_that_hangs_refuses_no_publish(void **state)
     assert_false(t.full);
 }
 
+static void the_room_of_who_is_away_does_not_count(void **state)
+{
+    (void)state;
+    t.voters = 3;
+    t.away = 3;
+    ticks(1);
+    assert_false(t.full);
+    disk_watch_heard(t.watch, 2, DISK_LOW, true);
+    ticks(1);
+    assert_true(t.full);
+}
+
+static void the_log_pauses_while_most_are_full(void **state)
+{
+    (void)state;
+    t.voters = 3;
+    t.log_full = true;
+    ticks(1);
+    assert_false(t.paused);
+    disk_watch_heard(t.watch, 2, DISK_LOG_FULL, true);
+    ticks(1);
+    assert_true(t.paused);
+    t.log_full = false;
+    ticks(1);
+    assert_false(t.paused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +260,8 @@ int main(void)
         T(what_a_peer_said_long_ago_does_not_count),
         T(what_others_said_long_ago_takes_no_place),
         T(a_write_that_hangs_refuses_no_publish),
+        T(the_room_of_who_is_away_does_not_count),
+        T(the_log_pauses_while_most_are_full),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -198,6 +198,8 @@ static void anothers_log_is_foreign(void **state)
     char path[128];
     path_of(path, sizeof path, SEGMENT_1);
     unlink(path);
+    path_of(path, sizeof path, "00000002.log"); /* made ahead */
+    unlink(path);
     path_of(path, sizeof path, "meta");
     unlink(path);
     assert_int_equal(open_as(IDENTITY + 1, 1), 0);
