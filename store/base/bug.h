@@ -27,6 +27,7 @@
     X(REDELIVERY_LOST, "a redelivery isn't counted", "unit consumer_test; sim node 1") \
     X(PURGE_NOT_COUNTED, "a purge leaves consumers' num_pending as it was", "unit apply_stream_test") \
     X(EXPECT_SEQ_OFF, "expected last sequence is compared with the next one", "unit apply_publish_test") \
+    X(COMPARE_IGNORED, "an update of a key is taken whichever revision it expects", "unit apply_publish_test; chaos pause") \
     X(HOLD_OFF, "messages leave before their term and vote are durable", "sim cluster 20") \
     X(MATCH_OFF, "a follower's result claims its whole log, not what it shares with the leader", "sim cluster 50") \
     X(COMMIT_CLAMP_OFF, "a chunk carries a commit index beyond its end", "sim cluster 40") \
@@ -78,6 +79,7 @@ extern enum bug_number bug_planted; /* set before main */
 #define BUG_REDELIVERY_LOST BUG(REDELIVERY_LOST)
 #define BUG_PURGE_NOT_COUNTED BUG(PURGE_NOT_COUNTED)
 #define BUG_EXPECT_SEQ_OFF BUG(EXPECT_SEQ_OFF)
+#define BUG_COMPARE_IGNORED BUG(COMPARE_IGNORED)
 #define BUG_HOLD_OFF BUG(HOLD_OFF)
 #define BUG_MATCH_OFF BUG(MATCH_OFF)
 #define BUG_COMMIT_CLAMP_OFF BUG(COMMIT_CLAMP_OFF)

@@ -45,7 +45,7 @@ static int check_expectations(struct apply *a, struct stream *s, const struct co
     if (c->flags & PUBLISH_EXPECT_SUBJECT_SEQ) {
         bool other = c->expect_subject.bytes != 0;
         stream_seq last = apply_publish_last(s, other ? c->expect_subject : c->subject);
-        if (last != c->expect_subject_seq)
+        if (last != c->expect_subject_seq && !BUG_COMPARE_IGNORED)
             return apply_fail(a, JS_STREAM_WRONG_LAST_SEQUENCE, "%" PRIu64, last);
     }
     if (c->flags & PUBLISH_EXPECT_SEQ) {

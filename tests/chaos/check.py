@@ -2,7 +2,7 @@
 
 C1 nothing acknowledged is missing   C2 nothing comes from nowhere      C3 nothing is there twice
 C4 what an ack says is true          C5 order in time is order in the stream
-C7 no holes                          C8 replicas are equal              C9 reads of a key are never stale
+C7 no holes                          C8 replicas are equal              C9 no read or update of a key is stale
 C11 each message reaches the consumer    C12 never again after a confirmed ack    C13 consumers' counts
 C14 each delivery counts one more
 C17 while a majority runs, requests are answered
@@ -205,25 +205,32 @@ def check_order(stream, keys, findings):
 
 
 def check_kv(workers, findings):
-    """Per key: no read or compare of a version after a newer one was acknowledged."""
+    """Per key: no read of a version after a newer one was acknowledged."""
     ops = collections.defaultdict(list)  # subject -> (rev, t0, t1, what)
     for w in workers:
         for op in w.ops:
             if op["res"] == "ok":
                 ops[(op["stream"], op["subject"])].append((op["seq"], op["t0"], op["t1"], op["key"]))
-                if "expected" in op:
-                    ops[(op["stream"], op["subject"])].append((op["expected"], op["t0"], None, "compare"))
         for r in w.reads:
             ops[(f"KV_{w.bucket}", r["subject"])].append((r["seq"], r["t0"], r["t1"], f"read on {r['node']}"))
     for where, rows in ops.items():
-        finished = sorted((r for r in rows if r[2] is not None), key=lambda r: r[2])
+        finished = sorted(rows, key=lambda r: r[2])
         at, newest = 0, (0, "")
         for rev, t0, t1, what in sorted(rows, key=lambda r: r[1]):
             while at < len(finished) and finished[at][2] < t0:
                 newest = max(newest, (finished[at][0], finished[at][3]))
                 at += 1
-            if rev < newest[0] and what != "compare":
+            if rev < newest[0]:
                 findings.add("C9", f"{where}: {what} saw {rev} after {newest[1]} had {newest[0]}")
+
+
+def check_updates(workers, findings):
+    """Per key: no revision lies between an update and the one that it expected."""
+    last = collections.defaultdict(int)
+    for op in sorted((op for w in workers for op in w.ops if op["res"] == "ok"), key=lambda op: op["seq"]):
+        if "expected" in op and op["expected"] < last[op["subject"]]:
+            findings.add("C9", f"{op['subject']}: {op['seq']} expected {op['expected']}, and replaced {last[op['subject']]}")
+        last[op["subject"]] = op["seq"]
 
 
 def check_batches(pipers, findings):

@@ -206,14 +206,16 @@ class KvWriter(Worker):
     def __init__(self, nodes, home, who, seed, bucket, pause):
         super().__init__(nodes, home, who, seed)
         self.bucket, self.pause, self.number = bucket, pause, 0
-        self.reads = []
+        self.reads, self.seen = [], {}
 
     def step(self):
         subject = f"$KV.{self.bucket}.k{self.rng.randint(0, 9)}"
         key, headers = f"{self.who}-{self.number}", None
         self.number += 1
         if self.rng.random() < 0.5:
-            headers = {"Nats-Expected-Last-Subject-Sequence": str(self.read(subject))}
+            if subject not in self.seen or self.rng.random() < 0.8:
+                self.seen[subject] = self.read(subject)
+            headers = {"Nats-Expected-Last-Subject-Sequence": str(self.seen[subject])}
         try:
             self.publish(f"KV_{self.bucket}", subject, key, headers)
             if headers:

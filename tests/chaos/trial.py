@@ -23,6 +23,7 @@ def judge(nodes, workers, findings, always):
             check.check_consumer(name, readers, check.by_key(ops, stream), messages, findings, strict)
     check.check_counts(nodes, findings)
     check.check_kv(workers.kv, findings)
+    check.check_updates(workers.kv, findings)
     check.check_batches([w for w in workers.others if isinstance(w, load.Piper)], findings)
     if always:
         check.check_answers(nodes, workers.pinned, findings)
