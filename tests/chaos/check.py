@@ -5,6 +5,7 @@ C4 what an ack says is true          C5 order in time is order in the stream
 C7 no holes                          C8 replicas are equal              C9 no read or update of a key is stale
 C11 each message reaches the consumer    C12 never again after a confirmed ack    C13 consumers' counts
 C14 each delivery counts one more
+C10 watchers, C15 work queues, C16 streams that come and go: see witnesses.py
 C17 while a majority runs, requests are answered
 C18 full disks refuse publishes in so many words, and only until there is room; reads go on
 """

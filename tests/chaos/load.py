@@ -277,7 +277,7 @@ class Member(Puller):
 
 
 class Load:
-    def __init__(self, nodes, seed, share):
+    def __init__(self, nodes, seed, share, witnesses):
         at = list(nodes) * 4
         rate = 0.012 / share
         self.pinned = [Publisher(nodes, n, f"p{i}", seed, "THREE", rate) for i, n in enumerate(nodes)]
@@ -290,7 +290,8 @@ class Load:
         self.members = [Member(nodes, at[i + 1], f"g{i}", seed) for i in range(2)]
         self.writers = self.pinned + self.others + self.kv
         self.readers = self.pullers + self.members
-        self.all = self.writers + self.readers
+        self.witnesses = witnesses
+        self.all = self.writers + self.readers + witnesses
 
     def start(self):
         for worker in self.all:

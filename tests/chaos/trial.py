@@ -9,6 +9,7 @@ import load
 import natsraw
 import nodes as nodes_of
 import servers
+import witnesses
 
 
 def judge(nodes, workers, findings, always):
@@ -25,6 +26,8 @@ def judge(nodes, workers, findings, always):
     check.check_kv(workers.kv, findings)
     check.check_updates(workers.kv, findings)
     check.check_batches([w for w in workers.others if isinstance(w, load.Piper)], findings)
+    for witness in workers.witnesses:
+        witness.judge(dumps, findings)
     if always:
         check.check_answers(nodes, workers.pinned, findings)
         check.check_full(nodes, workers.pinned, ops, findings)
@@ -73,11 +76,11 @@ def one_run(nodes, folder, what, seed, act, always=True, keep=False, share=1.0):
         for node in nodes:
             servers.wait_jetstream(node)
         load.set_up(nodes)
-        workers = load.Load(nodes, seed, share)
+        workers = load.Load(nodes, seed, share, witnesses.all_of(nodes, seed, share))
         workers.start()
         slowest = act(nodes, workers, findings)
         time.sleep(1)
-        workers.stop(workers.writers)
+        workers.stop(workers.writers + workers.witnesses)
         left = check.drain(nodes, workers.readers)
         if left:
             findings.add("C17", f"consumers don't come to an end: (name, pending, unacked) {left}")

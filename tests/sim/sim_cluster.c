@@ -431,7 +431,8 @@ void sim_cluster_run(struct sim *s, unsigned nodes)
                                   .hand_over = sim_cluster_hand_over,
                                   .block = fault_block,
                                   .reset = fault_reset,
-                                  .latency = fault_latency};
+                                  .latency = fault_latency,
+                                  .fills = sim_chance(s, 150)};
     if (c->churns) {
         target.wipe = sim_members_wipe;
         target.remove = sim_members_remove;

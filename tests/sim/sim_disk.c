@@ -263,6 +263,7 @@ int sim_disk_open(struct sim_disk *d, const char *path, int flags, struct env_fi
     if (n != NULL && (flags & ENV_EXCL) != 0) return E_EXISTS;
     struct sim_inode *inode = n == NULL ? NULL : n->inode;
     if (inode == NULL) {
+        if (d->left == SIM_DISK_FULL && !d->blocking && strstr(path, ".log") != NULL) return E_FULL;
         inode = check_alloc(sizeof *inode);
         inode->next = d->inodes;
         d->inodes = inode;

@@ -9,6 +9,8 @@
 #include "store/base/env.h"
 #include "tests/sim/sim_sched.h"
 
+#define SIM_DISK_FULL 1 /* as `left`: a running log gets no new segment */
+
 enum sim_crash {
     SIM_KILL,  /* the process dies, the kernel goes on */
     SIM_POWER, /* the machine does */

@@ -190,10 +190,11 @@ static void fill(void)
 {
     unsigned only = sim_chance(plan.sim, 500) ? any_node() : 0;
     uint64_t ns = length();
+    bool wholly = sim_chance(plan.sim, 500);
     for (unsigned node = 1; node <= plan.t.nodes && plan.t.fills; node++) {
         if (only != 0 && node != only) continue;
         plan.t.disk(plan.t.world, node)->left =
-            sim_between(plan.sim, FAULT_RESERVE / 2, FAULT_RESERVE);
+            wholly ? SIM_DISK_FULL : sim_between(plan.sim, FAULT_RESERVE / 2, FAULT_RESERVE);
         later(ns, free_run, node, 0);
     }
 }

@@ -25,7 +25,7 @@ struct fault_target {
      * already. NULL: not here. */
     void (*wipe)(void *world, unsigned node);
     void (*remove)(void *world, unsigned node);
-    bool fills; /* disks are nearly full, and have room again */
+    bool fills; /* disks are full or nearly so, and have room again */
     /* The world's bad disk damages something. NULL: it has none. */
     void (*rot)(void *world);
 };

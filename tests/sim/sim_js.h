@@ -36,7 +36,7 @@ struct js_world {
     struct sim *sim;
     struct sim_net *net;
     unsigned nodes, adopted;
-    bool fills;      /* disks may be nearly full */
+    bool fills;      /* disks may be full */
     unsigned rotten; /* the node with the bad disk; 0: none has one */
     uint64_t log_bytes_max;
     struct js_node node[JS_NODES + 1];
