@@ -40,7 +40,8 @@ bool delegate_ask(struct group *g, struct peer *p, log_index need)
     if (!p->up) return true;
     if (d->asked.ns == 0) d->asked = now;
     struct peer *to = group_peer(g, d->to);
-    if (to == NULL || !to->up || now.ns - d->asked.ns > ANSWER_NS) {
+    bool outrun = d->answered && d->index < log_first(g->log); /* ours is offered sooner */
+    if (to == NULL || !to->up || outrun || now.ns - d->asked.ns > ANSWER_NS) {
         d->to = 0;
         if (!d->answered) d->index = 0; /* else p may have all of it by now */
         return false;
@@ -93,5 +94,5 @@ void delegate_asked(struct group *g, struct peer *from, const struct rpc *m)
     else
         catchup_want(g);
     out.type = RPC_DELEGATE_RESULT;
-    if (c->index != 0) io_send(g, from, &out, false);
+    if (c->index >= m->index) io_send(g, from, &out, false);
 }

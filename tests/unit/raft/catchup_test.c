@@ -222,6 +222,24 @@ static void leader_serves_when_the_follower_fails_to(void **state)
     assert_int_equal(source->makes, 0);
 }
 
+/* On a disk that fills no log is kept for it: the next would come too late as well. */
+static void leader_serves_when_its_log_has_outrun_the_followers(void **state)
+{
+    struct raft_world *w = *state;
+    const struct env_ops *real = w->env->ops;
+    struct env_ops full = *real;
+    unsigned total = 0;
+    full.disk_space = nearly_full;
+    w->env->ops = &full;
+    struct raft_node *source = delegate(w, &total);
+    struct group_checkpoint c = {.id = 7, .index = source->toy.index, .term = source->toy.term};
+    group_checkpoint_made(source->group, &c);
+    raft_world_wait(w, checkpoint_is_offered, "the offer");
+    renew_log(w, raft_world_leader(w), &total);
+    raft_world_wait(w, checkpoint_is_wanted, "the leader makes one");
+    w->env->ops = real;
+}
+
 static void silent(enum logger_level level, const char *line)
 {
     (void)level;
@@ -239,6 +257,7 @@ int main(void)
         T(node_with_a_damaged_state_votes_on_and_is_refilled),
         T(follower_serves_and_the_leader_keeps_its_log),
         T(leader_serves_when_the_follower_fails_to),
+        T(leader_serves_when_its_log_has_outrun_the_followers),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

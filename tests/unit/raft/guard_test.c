@@ -311,6 +311,8 @@ static void who_is_elected_with_much_to_apply_hands_over(void **state)
     group_handover(w->n[leader].group, w->n[w->watched].id, NULL, NULL);
     raft_world_wait(w, watched_is_elected, "its election");
     raft_world_propose(w, leader, 8);
+    raft_world_run(w, 100 * NS_PER_MS);
+    if (watched_is_elected(w)) assert_int_equal(raft_world_acked(w), 1); /* it adds nothing */
     raft_world_wait(w, somebody_else_leads, "a leader that serves");
     group_sm_ready(w->n[w->watched].group);
     raft_world_wait(w, raft_world_all_equal, "equal");
