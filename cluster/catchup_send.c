@@ -151,14 +151,19 @@ static void make(struct catchup_send *s)
     s->o.make(s->o.ctx, s->dir);
 }
 
+static void unreadable(struct catchup_send *s, int rc)
+{
+    LOG_CODE(WRN, LOG_DISK, "Catch-up: the checkpoint in %s can't be read: %s", s->dir,
+             err_text(rc));
+    drop(s);
+}
+
 static void list_done(struct env_job *job)
 {
     struct catchup_send *s = CONTAINER_OF(job, struct catchup_send, job);
     if (s->rc == 0 && s->manifest.count > MANIFEST_FILES_MAX) s->rc = E_TOOBIG;
     if (s->rc != 0) {
-        LOG_CODE(WRN, LOG_DISK, "Catch-up: the checkpoint in %s can't be read: %s", s->dir,
-                 err_text(s->rc));
-        drop(s);
+        unreadable(s, s->rc);
         return;
     }
     uint64_t bytes = 0;
@@ -251,6 +256,7 @@ static void read_done(struct env_job *job)
     } else {
         slice_release(&chunk);
         answer_gone(s, read->peer, read->frame.id);
+        if (s->state == SEND_READY) unreadable(s, s->read_rc);
     }
     free(read);
     reads_next(s);

@@ -123,7 +123,8 @@ static bool has(const struct disk_watch *d, enum disk_trouble what, node_id id)
     return false;
 }
 
-/* Those without it are no majority. Who is away helps nobody, but isn't the disks' fault either. */
+/* Those without it are no majority. The room of who is away helps nobody; but it may be away only
+ * for us, and a better place for our clients than a disk that hangs. */
 static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
 {
     struct group_member members[LIMIT_VOTERS * 2];
@@ -132,7 +133,7 @@ static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) continue;
         voters++;
-        if (members[i].away) continue;
+        if (members[i].away && what != DISK_HANGS) continue;
         bool troubled = has(d, what, members[i].id);
         any |= troubled;
         good += !troubled;

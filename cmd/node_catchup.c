@@ -40,6 +40,7 @@ struct node_catchup {
     struct env_job job;
     struct checkpoint_scan scan;
     struct mono bad_since; /* 0: the last one was whole */
+    struct mono bad_last;
     bool more;
     int rc;
     struct env_worker *worker; /* forgets the record */
@@ -71,7 +72,8 @@ static int judge(struct node_catchup *c)
     int rc = checkpoint_scan_found(c->store, &c->scan);
     if (rc == 0) c->bad_since.ns = 0;
     if (rc != E_CORRUPT) return rc;
-    if (c->bad_since.ns == 0) c->bad_since = now;
+    if (c->bad_since.ns == 0 || c->scan.began.ns > c->bad_last.ns + MEND_NS) c->bad_since = now;
+    c->bad_last = now;
     return now.ns - c->bad_since.ns < MEND_NS ? E_CORRUPT : 0;
 }
 
@@ -153,12 +155,10 @@ static void recv_fetched(void *ctx, const struct group_checkpoint *at)
     group_checkpoint_fetched(c->group, at);
 }
 
-/* A follower serves only for a leader that has a state itself (raft/delegate.h). */
 static void recv_no_room(void *ctx, node_id source, uint64_t bytes)
 {
     struct node_catchup *c = ctx;
-    node_id leader = group_leader(c->group);
-    if (leader != 0 && leader != source) c->o.no_room(c->o.ctx, bytes);
+    if (group_checkpoint_delegated(c->group, source)) c->o.no_room(c->o.ctx, bytes);
 }
 
 /* ---- the group's seam ---- */

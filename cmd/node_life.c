@@ -12,6 +12,7 @@
 
 #define ALONE_NS (60 * NS_PER_S)
 #define AT_WORK_NS (15 * NS_PER_S)
+#define START_BYTES MIB(4)
 #define REFILL "refill"
 
 /* Have others what this node holds? One that the others dial has no routes of its own. */
@@ -195,15 +196,22 @@ void node_life_give_up(struct node_life *l, struct group *g)
     l->restart(l->ctx);
 }
 
+static bool room_to_start(const struct node_life *l)
+{
+    uint64_t total = 0, left = 0;
+    return l->env->ops->disk_space(l->env, l->quarantine.dir, &total, &left) == 0 &&
+           left >= START_BYTES;
+}
+
 bool node_life_make_room(struct node_life *l, uint64_t bytes)
 {
     struct quarantine *q = &l->quarantine;
     uint64_t aside = quarantine_bytes(q);
     if (aside < bytes) {
         if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
-        if (!l->refilling) return true;
-        quarantine_mark(q, QUARANTINE_DIFFERS ": it has made way for a copy\n");
-        if (!quarantine_differs(q) || quarantine_set_aside(q, "data") != 0) return false;
+        quarantine_make_room(q, aside); /* what follows takes some */
+        if (!l->refilling) return room_to_start(l);
+        if (quarantine_set_aside(q, "data") != 0) return false;
     }
     quarantine_make_room(q, bytes);
     return false;
@@ -293,7 +301,8 @@ void node_life_look(struct node_life *l, struct group *g, node_id self, log_inde
     size_t count = group_members(g, members, ARRAY_COUNT(members));
     node_life_give_up(l, g);
     look_whether_joined(l, g, self, true);
-    if (l->refilling && group_blind_ns(g) > ALONE_NS && !quarantine_differs(&l->quarantine)) {
+    if (l->refilling && group_blind_ns(g) > ALONE_NS && !quarantine_differs(&l->quarantine) &&
+        quarantine_bytes_of(&l->quarantine, "data") != 0) {
         try_again(l);
         return;
     }

@@ -171,14 +171,25 @@ void catchup_offered(struct group *g, struct peer *p, const struct rpc *m)
 {
     struct catchup *c = &g->catchup;
     if (m->term != core_peek_term(g->raft) || core_peek_state(g->raft) != CORE_FOLLOWER) return;
+    struct peer *leader = group_peer(g, guard_leader(g));
+    if (leader != NULL && leader != p) {
+        c->delegate = p->id;
+        c->delegate_term = m->term;
+    }
     if (have(g, m->index, m->index_term)) {
-        struct peer *leader = group_peer(g, guard_leader(g));
         claim(g, leader == NULL ? p : leader, m->index);
         if (g->o.blind == 0 || c->need == 0 || m->index < c->need) return;
     }
     c->offered = env_mono(g->env);
     if (g->o.catchup.fetch == NULL || c->fetched) return;
     c->fetching = g->o.catchup.fetch(g->o.catchup.ctx, p->id, m->number, m->index);
+}
+
+bool group_checkpoint_delegated(const struct group *g, node_id source)
+{
+    const struct peer *leader = group_peer(g, group_leader(g)), *p = group_peer(g, source);
+    if (source != g->catchup.delegate || g->catchup.delegate_term != group_term(g)) return false;
+    return leader != NULL && leader->up && p != NULL && p->up;
 }
 
 /* Whoever adopted a checkpoint has nothing at the leader's prev, and its rejections mean nothing to

@@ -18,6 +18,8 @@ struct catchup {
     bool fetched;                   /* it is here, durable: to be adopted when all is idle */
     struct group_checkpoint here;
     log_term claimed; /* in this term its leader was told what we have */
+    node_id delegate; /* the follower that offered one last, */
+    log_term delegate_term;
     /* Of a blind group: */
     log_index found;      /* the log's last entry when it was opened */
     log_index need;       /* a checkpoint there or later mends the state; 0: not known yet */

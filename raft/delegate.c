@@ -13,17 +13,25 @@
 
 /* ---- as leader ---- */
 
-/* The lowest id, so that all who need one get the same, also from the next leader. */
+/* The lowest id, so that all who need one get the same, also from the next leader; after a failure
+ * the next in the ring of ids. */
 static node_id choose(const struct group *g, const struct peer *p)
 {
-    node_id best = 0;
+    node_id best = 0, first = p->delegation.failed + 1;
     LIST_FOREACH (n, &g->peers) {
         const struct peer *other = CONTAINER_OF(n, struct peer, node);
         if (other == p || !other->up || !core_peek_member(g->raft, other->id)) continue;
         if (other->acked < log_first(g->log) || catchup_refills(g, other)) continue;
-        if (best == 0 || other->id < best) best = other->id;
+        if (best == 0 || other->id - first < best - first) best = other->id;
     }
     return best;
+}
+
+static void give_up(struct delegation *d)
+{
+    d->failed = d->to;
+    d->to = 0;
+    if (!d->answered) d->index = 0; /* else its peer may have all of it by now */
 }
 
 bool delegate_ask(struct group *g, struct peer *p, log_index need)
@@ -32,8 +40,8 @@ bool delegate_ask(struct group *g, struct peer *p, log_index need)
     struct mono now = env_mono(g->env);
     if (g->o.blind != 0) return true; /* its successor will see to it */
     if (now.ns >= d->until.ns) {
-        bool have_one = g->catchup.source.index >= need || p->offered != 0;
-        *d = (struct delegation){.to = have_one ? 0 : choose(g, p), .index = need};
+        node_id to = g->catchup.source.index >= need ? 0 : choose(g, p);
+        *d = (struct delegation){.to = to, .failed = d->failed, .index = need};
         if (d->to != 0) d->until.ns = now.ns + KEEP_NS;
     }
     if (d->to == 0) return false;
@@ -42,8 +50,7 @@ bool delegate_ask(struct group *g, struct peer *p, log_index need)
     struct peer *to = group_peer(g, d->to);
     bool outrun = d->answered && d->index < log_first(g->log); /* ours is offered sooner */
     if (to == NULL || !to->up || outrun || now.ns - d->asked.ns > ANSWER_NS) {
-        d->to = 0;
-        if (!d->answered) d->index = 0; /* else p may have all of it by now */
+        give_up(d);
         return false;
     }
     struct rpc m = {
@@ -56,10 +63,16 @@ void delegate_result(struct group *g, struct peer *from, const struct rpc *m)
 {
     struct peer *p = group_peer(g, m->candidate);
     if (p == NULL || p->delegation.to != from->id || m->term != core_peek_term(g->raft)) return;
-    p->delegation = (struct delegation){.to = from->id,
-                                        .index = m->index,
-                                        .until = {env_mono(g->env).ns + KEEP_NS},
-                                        .answered = true};
+    struct delegation *d = &p->delegation;
+    if (d->id != 0 && d->id != m->number) { /* the first was of no use: nor may the next be */
+        give_up(d);
+        return;
+    }
+    d->id = m->number;
+    d->index = m->index;
+    d->until.ns = env_mono(g->env).ns + KEEP_NS;
+    d->asked.ns = 0;
+    d->answered = true;
 }
 
 log_index delegate_index(const struct group *g, const struct peer *p)

@@ -11,6 +11,8 @@ struct peer;
 /* The leader's, of a peer that needs a checkpoint. */
 struct delegation {
     node_id to;        /* the follower that serves it; 0: none, or it failed */
+    node_id failed;    /* the last one that did */
+    uint64_t id;       /* of its checkpoint; 0: not ready */
     log_index index;   /* the log is kept from here on, */
     struct mono until; /* and no other follower is tried, until then */
     struct mono asked; /* the oldest question without an answer; 0: none */

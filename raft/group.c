@@ -237,6 +237,7 @@ static void on_durable(void *ctx, log_index index)
     if (g->closing) return;
     g->o.sm.log_durable(g->o.sm.ctx, index);
     if (g->raft == NULL) return;
+    if (running(g) && log_full(g->log)) snapshot_check(g); /* not only in a second */
     io_durable(g, index);
     stirred(g);
 }
@@ -523,7 +524,7 @@ uint64_t group_log_writing_ns(const struct group *g)
 }
 bool group_log_full(const struct group *g)
 {
-    return log_full(g->log);
+    return log_full(g->log) && !(running(g) && snapshot_would_trim(g));
 }
 uint64_t group_apply_waiting_ns(const struct group *g)
 {

@@ -107,7 +107,7 @@ log_index group_log_first(const struct group *g); /* the oldest entry kept */
 uint64_t group_log_bytes(const struct group *g);
 /* How long the oldest write to the log has been under way; 0: none is. */
 uint64_t group_log_writing_ns(const struct group *g);
-/* As log_full. */
+/* As log_full, and nothing of it can be trimmed. */
 bool group_log_full(const struct group *g);
 /* How long the state machine has refused the next entry (E_AGAIN); 0: it doesn't. */
 uint64_t group_apply_waiting_ns(const struct group *g);
@@ -185,6 +185,9 @@ void group_checkpoint_made(struct group *g, const struct group_checkpoint *c);
 void group_checkpoint_gone(struct group *g);
 /* As follower: all of what catchup.fetch was called for is here, verified and durable. */
 void group_checkpoint_fetched(struct group *g, const struct group_checkpoint *c);
+
+/* Did source offer its checkpoint for the present leader? Then both have a state, and are here. */
+bool group_checkpoint_delegated(const struct group *g, node_id source);
 
 /* A blind group: for how long nobody has offered it a state. 0: it isn't blind. */
 uint64_t group_blind_ns(const struct group *g);

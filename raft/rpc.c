@@ -42,7 +42,7 @@ static const uint8_t rpc_fields[RPC_TYPES] = {
     [RPC_CHECKPOINT]     = TERM | NUMBER | INDEX | INDEX_TERM,
     [RPC_REFILL]         = INDEX,
     [RPC_DELEGATE]       = TERM | INDEX | CANDIDATE,
-    [RPC_DELEGATE_RESULT] = TERM | INDEX | CANDIDATE,
+    [RPC_DELEGATE_RESULT] = TERM | NUMBER | INDEX | CANDIDATE,
 };
 /* clang-format on */
 

@@ -40,7 +40,7 @@ enum rpc_type {
     RPC_REFILL,     /* index: my state is damaged, a checkpoint there or later would mend it */
     RPC_CLOCK,  /* number: ns since 1970, by the sender's clock */
     RPC_DELEGATE, /* term, candidate, index: offer that node a checkpoint there or later */
-    RPC_DELEGATE_RESULT, /* term, candidate, index of the one that is made or offered */
+    RPC_DELEGATE_RESULT, /* term, candidate, number (its id; 0: being made), index */
     RPC_TYPES
 };
 enum rpc_flag {

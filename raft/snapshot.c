@@ -55,9 +55,15 @@ static bool all_here(const struct group *g)
     return true;
 }
 
+/* Who is away takes a checkpoint rather than that nothing can be written. */
+static bool kept_short(const struct group *g)
+{
+    return all_here(g) || log_full(g->log);
+}
+
 static uint64_t bytes_max(const struct group *g)
 {
-    return g->o.log_bytes_max > CALM_BYTES && all_here(g) ? CALM_BYTES : g->o.log_bytes_max;
+    return g->o.log_bytes_max > CALM_BYTES && kept_short(g) ? CALM_BYTES : g->o.log_bytes_max;
 }
 
 /* An entry that is written alone takes a page, however small it is: many of them would fill a small
@@ -65,7 +71,7 @@ static uint64_t bytes_max(const struct group *g)
 static log_index entries_max(const struct group *g)
 {
     log_index pages = g->o.log_bytes_max / LOG_PAGE_BYTES;
-    log_index most = all_here(g) ? CALM_ENTRIES : LIMIT_LOG_ENTRIES;
+    log_index most = kept_short(g) ? CALM_ENTRIES : LIMIT_LOG_ENTRIES;
     if (pages < ENTRIES_MIN) return ENTRIES_MIN;
     return pages < most ? pages : most;
 }
@@ -95,7 +101,7 @@ static bool lives(const struct group *g, const struct peer *p)
  * fill the disks of those who lead it, one after the other. Who is behind the log's begin is helped
  * by none of it. Who doesn't lead keeps it, too: it may have to, and of three nodes the slow one may
  * be all that is left to acknowledge anything. */
-static log_index pinned(struct group *g, log_index keep)
+static log_index pinned(const struct group *g, log_index keep)
 {
     if (disk_fills(g)) return keep;
     if (log_total_bytes(g->log) / 3 > g->o.log_bytes_max) return keep;
@@ -112,7 +118,7 @@ static log_index pinned(struct group *g, log_index keep)
 }
 
 /* The last entry that may go now; below log_first: none. */
-static log_index choose(struct group *g, log_index highest)
+static log_index choose(const struct group *g, log_index highest)
 {
     log_index first = log_first(g->log);
     uint64_t bytes = log_total_bytes(g->log), bytes_goal = bytes_max(g) / 8 * 7;
@@ -125,6 +131,12 @@ static log_index choose(struct group *g, log_index highest)
         count--;
     }
     return pinned(g, keep);
+}
+
+bool snapshot_would_trim(const struct group *g)
+{
+    log_index first = log_first(g->log);
+    return g->durable_index > first && over_limit(g) && choose(g, g->durable_index - 1) >= first;
 }
 
 void snapshot_check(struct group *g)

@@ -16,6 +16,8 @@ struct snapshot {
 
 /* Arms when the log is over its limits and the store no longer needs its head. */
 void snapshot_check(struct group *g);
+/* Would the next entry that is applied shorten the log? Nothing else does. */
+bool snapshot_would_trim(const struct group *g);
 /* It is connected, maybe again. */
 void snapshot_peer_up(struct group *g, struct peer *p);
 /* fsm->snapshot: libraft's codes. */

@@ -178,16 +178,22 @@ def test_full_disks_in_a_cluster(env):
     on_disks(env, disks.SmallDisk, lambda nodes, own: one_full_then_all(nodes, [d.folder for d in own]))
 
 
+def change_a_consumer(client, times):
+    """Full disks don't refuse it, and it uses the log up."""
+    for number in range(times):
+        client.api("CONSUMER.DURABLE.CREATE.S.D", {"stream_name": "S", "config": {
+            "durable_name": "D", "ack_policy": "explicit", "description": str(number)}}, timeout=4)
+
+
 def no_byte_left(nodes, own):
     make(nodes[0], allow_direct=True)
     client, acked = nodes[0].client(), {}
     publish(nodes[0], acked, 5)
     try:
-        for number in range(100000):  # what isn't refused uses the log up
+        for _ in range(10000):
             for disk in own:
                 disks.fill(disk.folder)
-            client.api("CONSUMER.DURABLE.CREATE.S.D", {"stream_name": "S", "config": {
-                "durable_name": "D", "ack_policy": "explicit", "description": str(number)}}, timeout=4)
+            change_a_consumer(client, 10)
     except Timeout:
         pass
     assert "no disk space is left for the Raft log" in nodes[0].log()
@@ -205,6 +211,22 @@ def no_byte_left(nodes, own):
 
 def test_reads_and_elections_go_on_when_no_disk_has_a_byte_left(env):
     on_disks(env, disks.SmallDisk, no_byte_left)
+
+
+def a_long_log_on_full_disks(nodes, own):
+    make(nodes[0], max_msgs=1)
+    away, others = follower_of(nodes)
+    away.stop()
+    client = others[0].client()
+    for _ in range(400):
+        client.js_pub("s.p", os.urandom(1 << 18), 20)
+    for disk in own:
+        disks.fill(disk.folder)
+    change_a_consumer(client, 8500)  # a page each: more than two segments
+
+
+def test_the_log_for_who_is_away_gives_way_when_no_byte_is_left(env):
+    on_disks(env, lambda store: disks.SmallDisk(store, "800m"), a_long_log_on_full_disks)
 
 
 def more_than_half_full(nodes, _):
