@@ -146,9 +146,10 @@ static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
 static bool must_go(const struct disk_watch *d, bool full)
 {
     if (d->o.cluster == NULL) return false;
-    if (d->troubles[DISK_HANGS].here && (d->apart || d->o.writing(d->o.ctx) > HANGS_APART_NS) &&
-        !majority_has(d, DISK_HANGS))
-        return true;
+    if (d->troubles[DISK_HANGS].here && (d->apart || d->o.writing(d->o.ctx) > HANGS_APART_NS)) {
+        /* Where logs are full, only the leader's is sure to have all that a read must see. */
+        if (!majority_has(d, DISK_HANGS) || (d->paused && d->o.follows(d->o.ctx))) return true;
+    }
     return !full && (d->apart ? d->troubles[DISK_LOW].here : d->critical);
 }
 

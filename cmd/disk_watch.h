@@ -34,6 +34,7 @@ struct disk_watch_options {
     uint64_t (*unwritten)(void *ctx);   /* bytes that are still to be written */
     uint64_t (*writing)(void *ctx);     /* ns that the slowest write is waited for */
     bool (*log_full)(void *ctx);
+    bool (*follows)(void *ctx);            /* another node leads */
     void (*pause)(void *ctx, bool paused); /* nothing is to be added to the log; or again */
     void (*full)(void *ctx, bool full); /* publishes are refused from now on; or taken again */
     void (*low)(void *ctx);             /* once a second while this node is low: make room */

@@ -180,7 +180,9 @@ static void cannot_be_copied(void *ctx)
 static void no_room_for_a_copy(void *ctx, uint64_t bytes)
 {
     struct node *n = ctx;
-    if (node_life_make_room(&n->life, bytes)) give_up_state(n, "it makes way for a newer one\n");
+    if (!node_life_make_room(&n->life, bytes)) return;
+    LOG(WRN, "this node's old state makes way for the copy: it is treated as a damaged one");
+    give_up_state(n, "it makes way for a newer one\n");
 }
 
 static int finish_adoption(struct node *n, const char *dir)

@@ -15,7 +15,7 @@ struct node_disk {
 static uint64_t unwritten(void *ctx)
 {
     struct node_disk *d = ctx;
-    return store_unwritten(d->o.store);
+    return store_unwritten(d->o.store) + 2 * propose_outstanding(d->o.group); /* log and store */
 }
 
 /* Nobody waits for the store's writes until its memory is full; then apply does. */
@@ -30,6 +30,13 @@ static bool log_is_full(void *ctx)
 {
     struct node_disk *d = ctx;
     return group_log_full(d->o.group);
+}
+
+static bool follows(void *ctx)
+{
+    struct node_disk *d = ctx;
+    node_id leader = group_leader(d->o.group);
+    return leader != 0 && leader != d->o.self;
 }
 
 static void pause_log(void *ctx, bool paused)
@@ -79,6 +86,7 @@ struct node_disk *node_disk_new(const struct node_disk_options *o)
                                    .unwritten = unwritten,
                                    .writing = writing,
                                    .log_full = log_is_full,
+                                   .follows = follows,
                                    .pause = pause_log,
                                    .full = full,
                                    .low = low,

@@ -221,7 +221,11 @@ void catchup_check(struct group *g)
 {
     LIST_FOREACH (n, &g->peers) {
         struct peer *p = CONTAINER_OF(n, struct peer, node);
-        if (p->up && p->delegation.to != 0 && core_peek_installs(g->raft, p->id)) catchup_send(g, p);
+        if (!p->up || !core_peek_installs(g->raft, p->id)) continue;
+        if (p->delegation.to != 0)
+            catchup_send(g, p);
+        else if (useful(g, p))
+            offer(g, p);
     }
     if (g->o.blind != 0) {
         ask_refill(g);

@@ -524,6 +524,7 @@ uint64_t group_log_writing_ns(const struct group *g)
 }
 bool group_log_full(const struct group *g)
 {
+    if (log_stuck(g->log)) return true;
     return log_full(g->log) && !(running(g) && snapshot_would_trim(g));
 }
 uint64_t group_apply_waiting_ns(const struct group *g)

@@ -60,6 +60,8 @@ void log_truncate(struct log *l, log_index from);
 uint64_t log_vote_store(struct log *l, struct log_vote v);
 /* The disk has no room for another segment, and at most half of the last one is left. */
 bool log_full(const struct log *l);
+/* Full, and too little is left for the next batch. */
+bool log_stuck(const struct log *l);
 /* Everything below `first` (<= last + 1) may go: recorded durably, then space is reused. */
 void log_trim(struct log *l, log_index first);
 /* Empties the log: the next entry is index + 1, whose predecessor has `term` (a checkpoint was

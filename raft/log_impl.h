@@ -57,6 +57,7 @@ struct log_prepare {
     struct env_job job;
     bool busy;
     bool full; /* no space for another segment: tried again */
+    bool awaited; /* by the next batch */
     bool failed; /* the last try; also while the next is under way */
     struct env_timer again;
     int rc; /* the thread's; full is the loop's */

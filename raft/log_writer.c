@@ -142,7 +142,7 @@ static void remove_surplus(struct log *l)
         bool odd = l->free[i]->pages > l->segment_pages || l->free[i]->pages < log_size_next(l);
         if (l->free[i]->reads > 0 || (!odd && l->free_count <= LOG_FREE_SEGMENTS_MAX)) continue;
         l->prepare.remove = take_free_at(l, i);
-        l->prepare.rc = l->prepare.full ? E_FULL : 0; /* as it is */
+        l->prepare.rc = l->prepare.failed ? E_FULL : 0; /* as it is */
         l->prepare.busy = true;
         env_submit(l->env, l->preparer, &l->prepare.job);
         return;
@@ -160,11 +160,15 @@ static void prepare_ahead(struct log *l)
     prepare(l, log_size_next(l));
 }
 
+bool log_stuck(const struct log *l)
+{
+    return l->prepare.failed && l->prepare.awaited;
+}
+
 bool log_full(const struct log *l)
 {
-    if (!l->prepare.failed || l->free_count != 0) return false;
-    bool waits = l->queue.count != 0 && !l->flight.busy && !list_linked(&l->defer.node);
-    return waits || l->open_page >= l->open->pages / 2;
+    bool last_half = l->free_count == 0 && l->open_page >= l->open->pages / 2;
+    return log_stuck(l) || (l->prepare.failed && last_half);
 }
 
 void log_writer_recycle(struct log *l, uint32_t keep_seq)
@@ -389,6 +393,7 @@ static void kick(struct log *l)
         struct log_run none = {0};
         uint32_t pages = 1 + room_for(&p, &none);
         struct segment *next = take_free(l, pages);
+        l->prepare.awaited = next == NULL;
         if (next == NULL) {
             if (!l->prepare.busy && !l->prepare.full)
                 prepare(l, pages > log_size_next(l) ? pages : log_size_next(l));
