@@ -21,6 +21,7 @@
 
 #define RATE_DEFAULT MIB(256)
 #define READS_MAX 64u           /* waiting */
+#define READ_FAILS_MAX 24u      /* a few tries, each with several under way */
 #define LANE_BYTES_MAX MIB(2)   /* queued to a peer before more is read for it */
 #define WAIT_NS (5 * NS_PER_MS) /* for a lane, or the rate */
 #define SWEEP_NS (5 * NS_PER_S)
@@ -57,6 +58,7 @@ struct catchup_send {
     size_t chunk_bytes;
     uint64_t chunk_check;
     int read_rc;
+    unsigned read_fails; /* of this checkpoint */
     struct mono rate_due;
 };
 
@@ -147,6 +149,7 @@ static void drop(struct catchup_send *s)
 static void make(struct catchup_send *s)
 {
     manifest_free(&s->manifest);
+    s->read_fails = 0;
     s->state = SEND_MAKING;
     s->o.make(s->o.ctx, s->dir);
 }
@@ -256,7 +259,7 @@ static void read_done(struct env_job *job)
     } else {
         slice_release(&chunk);
         answer_gone(s, read->peer, read->frame.id);
-        if (s->state == SEND_READY) unreadable(s, s->read_rc);
+        if (s->state == SEND_READY && ++s->read_fails == READ_FAILS_MAX) unreadable(s, s->read_rc);
     }
     free(read);
     reads_next(s);

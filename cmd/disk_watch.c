@@ -124,7 +124,8 @@ static bool has(const struct disk_watch *d, enum disk_trouble what, node_id id)
 }
 
 /* Those without it are no majority. The room of who is away helps nobody; but it may be away only
- * for us, and a better place for our clients than a disk that hangs. */
+ * for us, and a better place for our clients than a disk that hangs. Not while logs are full: a
+ * leader that gave way would have no successor. */
 static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
 {
     struct group_member members[LIMIT_VOTERS * 2];
@@ -133,7 +134,7 @@ static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) continue;
         voters++;
-        if (members[i].away && what != DISK_HANGS) continue;
+        if (members[i].away && (what != DISK_HANGS || d->paused)) continue;
         bool troubled = has(d, what, members[i].id);
         any |= troubled;
         good += !troubled;

@@ -22,6 +22,7 @@
 #define SCAN_BYTES MIB(32) /* of a job: a node that stops waits for it */
 #define MEND_NS                                                                                    \
     (30 * NS_PER_S) /* then nobody who is here has the block: who asks loses nothing by it */
+#define FORGET_NS (600 * NS_PER_S) /* damage that is met so much later is new */
 
 struct node_catchup {
     struct node_catchup_options o;
@@ -72,7 +73,8 @@ static int judge(struct node_catchup *c)
     int rc = checkpoint_scan_found(c->store, &c->scan);
     if (rc == 0) c->bad_since.ns = 0;
     if (rc != E_CORRUPT) return rc;
-    if (c->bad_since.ns == 0 || c->scan.began.ns > c->bad_last.ns + MEND_NS) c->bad_since = now;
+    uint64_t others_ns = FORGET_NS + LIMIT_VOTERS * (now.ns - c->scan.began.ns); /* their turns */
+    if (c->bad_since.ns == 0 || now.ns - c->bad_last.ns > others_ns) c->bad_since = now;
     c->bad_last = now;
     return now.ns - c->bad_since.ns < MEND_NS ? E_CORRUPT : 0;
 }

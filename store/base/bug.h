@@ -29,7 +29,7 @@
     X(EXPECT_SEQ_OFF, "expected last sequence is compared with the next one", "unit apply_publish_test") \
     X(COMPARE_IGNORED, "an update of a key is taken whichever revision it expects", "unit apply_publish_test; chaos pause") \
     X(HOLD_OFF, "messages leave before their term and vote are durable", "sim cluster 20") \
-    X(MATCH_OFF, "a follower's result claims its whole log, not what it shares with the leader", "sim cluster 50") \
+    X(MATCH_OFF, "a follower's result claims its whole log, not what it shares with the leader", "sim cluster 400") \
     X(COMMIT_CLAMP_OFF, "a chunk carries a commit index beyond its end", "sim cluster 40") \
     X(DELAY_COUNTS_STANDBY, "a leader waits for any member's acknowledgement, not for a voters' majority", "unit guard_test") \
     X(APPLY_AT_APPEND, "a leader applies and acknowledges what only its own disk has", "sim cluster 1") \
@@ -41,7 +41,7 @@
     X(PROMOTE_BEFORE_REMOVE, "a node with a new disk is added beside what it was, which goes last", "unit membership_test; sim cluster 20") \
     X(CHANGE_WITHOUT_OWN_TERM, "a new leader changes members before an entry of its own term is committed", "unit membership_test; sim cluster 50") \
     X(AMNESIAC_VOTES, "an emptied node votes under its old id", "sim cluster 8") \
-    X(ADOPT_WITHOUT_LOOKING, "a checkpoint replaces a log that has come as far meanwhile", "unit group_test") \
+    X(ADOPT_WITHOUT_LOOKING, "a checkpoint replaces a log that has come as far meanwhile", "unit catchup_test") \
     X(ADOPT_FORGETS_TERM, "adopting a checkpoint forgets term and vote", "sim cluster 20") \
     X(RESULT_BEYOND_CHECKPOINT, "who adopted a checkpoint claims what lies behind it", "sim cluster 20") \
     X(STORE_STATE_BEFORE_DATA, "state is written before the data it refers to is flushed", "unit store_model_test; sim node 1") \
