@@ -26,6 +26,8 @@
 #define INTEREST_NS (2 * NS_PER_S) /* to listen, for a client that does so after the answer */
 #define LOOK_NS (5 * NS_PER_MS)
 #define SILENT_NS (5 * NS_PER_S)
+#define REPAIR_NS (4 * NS_PER_S) /* less than clients wait */
+#define REPAIR_LOOK_NS (50 * NS_PER_MS)
 #define SNAPSHOT_ID_CHARS 8
 
 struct snapshot {
@@ -37,6 +39,7 @@ struct snapshot {
     struct sub acks;
     struct wheel_entry silent; /* before the first chunk: looks whether somebody listens */
     struct mono began;
+    struct mono damaged; /* since when the next chunk waits for a repair; 0: it doesn't */
     struct store_cursor cursor;
     struct js_read read; /* linked: it waits for a block from disk */
     stream_seq next, last; /* last: of the stream when it began */
@@ -134,6 +137,17 @@ static void snapshot_timer(struct snapshot *s, uint64_t ns)
     wheel_start_in(s->engine->wheel, &s->silent, ns);
 }
 
+/* A peer is asked for the block meanwhile (cluster/repair.h). */
+static void snapshot_damaged(struct snapshot *s)
+{
+    struct mono now = env_mono(s->engine->o.env);
+    if (s->damaged.ns == 0) s->damaged = now;
+    if (engine_clustered(s->engine) && now.ns - s->damaged.ns < REPAIR_NS)
+        snapshot_timer(s, REPAIR_LOOK_NS);
+    else
+        snapshot_end(s, "NATS/1.0 500 message unreadable\r\n\r\n");
+}
+
 /* s may be gone behind it. */
 static void snapshot_run(struct snapshot *s)
 {
@@ -148,12 +162,13 @@ static void snapshot_run(struct snapshot *s)
     }
     while (s->unanswered < s->window && turn < TURN_BYTES) {
         int rc = snapshot_fill(s);
+        if (rc == 0) s->damaged.ns = 0;
         if (rc == E_BUSY) {
             unreadable_read(s->engine, &s->read, &s->cursor);
             break;
         }
         if (rc != 0) {
-            snapshot_end(s, "NATS/1.0 500 message unreadable\r\n\r\n");
+            snapshot_damaged(s);
             return;
         }
         size_t before = s->unanswered;
@@ -190,7 +205,7 @@ static void snapshot_start(struct snapshot *s)
 static void snapshot_silent(struct wheel_entry *w)
 {
     struct snapshot *s = CONTAINER_OF(w, struct snapshot, silent);
-    if (s->index == 0 || list_linked(&s->read.node))
+    if (s->index == 0 || s->damaged.ns != 0 || list_linked(&s->read.node))
         snapshot_start(s);
     else
         snapshot_end(s, "NATS/1.0 408 No Flow Response\r\n\r\n");

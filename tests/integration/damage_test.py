@@ -15,6 +15,7 @@ from members_test import alone, joining, leader_of
 from natsraw import ApiError
 from runner import Skip
 from servers import eventually, wait_jetstream
+from streams_test import snapshot
 
 MESSAGES = 2000
 
@@ -116,6 +117,15 @@ def test_a_damaged_block_is_repaired_for_who_reads_it(env):
     wait_jetstream(nodes[2])
     check_contents(nodes[2])
     assert nodes[2].log().count("is damaged on disk") == 1
+
+
+def test_a_backup_waits_for_a_damaged_block(env):
+    nodes = env.cluster(3, "-c", env.file("scrub.conf", "jetstream { scrub_rate: 0 }\n")).wait_jetstream()
+    make(nodes[0])
+    fill(nodes[0])
+    restart_damaged(nodes[2], damage_block)
+    assert snapshot(nodes[2].client(), "S")[1] == snapshot(nodes[0].client(), "S")[1]
+    assert "repaired: sequences" in nodes[2].log()
 
 
 def test_consumers_wait_for_a_damaged_message_and_skip_nothing(env):
