@@ -632,12 +632,14 @@ def test_a_leader_that_can_give_no_copy_hands_over_and_heals(env):
     make(nodes[0], allow_direct=True)
     fill(nodes[0])
     leader = next(n for n in nodes if n.name == leader_of(nodes[0]))
-    victim = next(n for n in nodes if n is not leader)
+    victim, third = (n for n in nodes if n is not leader)
     victim.stop()
+    third.stop()  # or it would give the copy, and the leader never be asked
     flip(data_file(victim, "data/MANIFEST-*"), 20)
     flip(data_file(leader, "data/MANIFEST-*"), 20)
-    victim.start()
+    victim.start(wait=False)
     eventually(lambda: "checksum mismatch" in leader.log(), 30, "a copy that can't be opened")
+    third.start(wait=False)
     for node in (victim, leader):
         eventually(lambda n=node: "a peer's copy of the state takes its place" in n.log(), 60, f"{node.name}'s new state")
         check_contents(node)
