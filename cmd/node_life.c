@@ -207,13 +207,16 @@ bool node_life_make_room(struct node_life *l, uint64_t bytes)
 {
     struct quarantine *q = &l->quarantine;
     uint64_t aside = quarantine_bytes(q);
-    if (aside < bytes) {
-        if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
-        quarantine_make_room(q, aside); /* what follows takes some */
-        if (!l->refilling) return room_to_start(l);
-        if (quarantine_set_aside(q, "data") != 0) return false;
+    if (aside >= bytes) {
+        quarantine_make_room(q, bytes);
+        return false;
     }
+    if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
+    quarantine_make_room(q, aside); /* what follows takes some */
+    if (!l->refilling) return room_to_start(l);
+    if (quarantine_set_aside(q, "data") != 0) return false;
     quarantine_make_room(q, bytes);
+    quarantine_mark(q, QUARANTINE_DIFFERS ": it has made way for a copy\n"); /* now there is room */
     return false;
 }
 

@@ -49,10 +49,40 @@ static void emptied_node_without_a_vote_is_a_member_again(void **state)
     assert_int_equal(system(command), 0);
 }
 
+static void no_restart(void *ctx)
+{
+    (void)ctx;
+    fail();
+}
+
+/* An empty one in its place (salvage leaves one) would not fit the log, and cost the node that. */
+static void state_that_made_way_for_a_copy_is_never_tried_again(void **state)
+{
+    struct raft_world *w = *state;
+    char dir[200], command[600];
+    struct node_life life = {
+        .env = w->env, .refilling = true, .restart = no_restart, .boots = {.flushed = 1}};
+    snprintf(dir, sizeof dir, "%s/store", w->dir);
+    snprintf(command, sizeof command, "mkdir -p %s/jetstream/data && echo old >%s/jetstream/data/a",
+             dir, dir);
+    assert_int_equal(system(command), 0);
+    quarantine_init(&life.quarantine, w->env, dir);
+    assert_false(node_life_make_room(&life, GIB(1))); /* it wouldn't be enough */
+    assert_int_not_equal(quarantine_bytes_of(&life.quarantine, "data"), 0);
+    assert_false(quarantine_differs(&life.quarantine));
+    assert_false(node_life_make_room(&life, 1));
+    assert_int_equal(quarantine_bytes_of(&life.quarantine, "data"), 0);
+    assert_true(quarantine_differs(&life.quarantine));
+    snprintf(command, sizeof command, "rm -r %s", dir);
+    assert_int_equal(system(command), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(emptied_node_without_a_vote_is_a_member_again,
+                                        three_of_four, end),
+        cmocka_unit_test_setup_teardown(state_that_made_way_for_a_copy_is_never_tried_again,
                                         three_of_four, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
