@@ -66,6 +66,7 @@ void delegate_result(struct group *g, struct peer *from, const struct rpc *m)
     struct delegation *d = &p->delegation;
     if (d->id != 0 && d->id != m->number) { /* the first was of no use: nor may the next be */
         give_up(d);
+        if (core_peek_installs(g->raft, p->id)) catchup_send(g, p);
         return;
     }
     d->id = m->number;

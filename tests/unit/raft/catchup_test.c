@@ -222,6 +222,27 @@ static void leader_serves_when_the_follower_fails_to(void **state)
     assert_int_equal(source->makes, 0);
 }
 
+static bool second_is_offered(struct raft_world *w)
+{
+    return w->n[w->watched].offered == 8;
+}
+
+static void leader_serves_as_soon_as_the_follower_starts_over(void **state)
+{
+    struct raft_world *w = *state;
+    unsigned total = 0;
+    struct raft_node *source = delegate(w, &total);
+    struct group_checkpoint c = {.id = 7, .index = source->toy.index, .term = source->toy.term};
+    group_checkpoint_made(source->group, &c);
+    raft_world_wait(w, checkpoint_is_offered, "the offer");
+    c.id = 8;
+    group_checkpoint_made(source->group, &c);
+    raft_world_wait(w, second_is_offered, "the second offer");
+    raft_world_propose_many(w, raft_world_leader(w), 1); /* acknowledged behind its answer */
+    raft_world_wait_acked(w, total + 1);
+    assert_true(checkpoint_is_wanted(w));
+}
+
 /* On a disk that fills no log is kept for it: the next would come too late as well. */
 static void leader_serves_when_its_log_has_outrun_the_followers(void **state)
 {
@@ -257,6 +278,7 @@ int main(void)
         T(node_with_a_damaged_state_votes_on_and_is_refilled),
         T(follower_serves_and_the_leader_keeps_its_log),
         T(leader_serves_when_the_follower_fails_to),
+        T(leader_serves_as_soon_as_the_follower_starts_over),
         T(leader_serves_when_its_log_has_outrun_the_followers),
 #undef T
     };
