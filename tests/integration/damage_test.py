@@ -128,6 +128,20 @@ def test_a_backup_waits_for_a_damaged_block(env):
     assert "repaired: sequences" in nodes[2].log()
 
 
+def test_a_backup_fails_when_no_node_has_the_block(env):
+    nodes = env.cluster(3, "-c", env.file("scrub.conf", "jetstream { scrub_rate: 0 }\n")).wait_jetstream()
+    make(nodes[0])
+    fill(nodes[0])
+    for node in nodes:
+        restart_damaged(node, damage_block)
+    c = nodes[2].client()
+    sub = c.sub("backup")
+    c.api("STREAM.SNAPSHOT.S", {"deliver_subject": "backup"})
+    while (msg := sub.next(20)).data:
+        c.pub(msg.reply, b"")
+    assert msg.status == 500, msg
+
+
 def test_consumers_wait_for_a_damaged_message_and_skip_nothing(env):
     nodes = cluster_with_data(env)
     restart_damaged(nodes[2], damage_block)
