@@ -59,7 +59,7 @@ gannet_room(room_raft DIRS raft LINK room_base PkgConfig::RAFT PkgConfig::LZ4)
 gannet_room(room_cluster DIRS cluster cluster/net LINK room_raft room_base OpenSSL::SSL ${WSLAY_LIBRARY})
 gannet_room(room_broker DIRS broker broker/client broker/core broker/auth broker/js broker/monitor
   LINK room_cluster room_store room_state ${CRYPT_LIBRARY} ${HTTP_PARSER_LIBRARY} OpenSSL::Crypto)
-gannet_room(room_cmd DIRS cmd LINK room_broker PkgConfig::YAML)
+gannet_room(room_cmd DIRS cmd cmd/conf cmd/node cmd/tool LINK room_broker PkgConfig::YAML)
 # The state machine calls the store, which lies beside it: one cycle for the linker, none for the includes.
 if(TARGET room_state AND TARGET room_store)
   get_target_property(kind room_state TYPE)

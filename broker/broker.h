@@ -1,5 +1,5 @@
 /* broker.h - the NATS front end and the JetStream engine: start, lame duck, stop. The face of broker/.
- * Wired by cmd/node.c. Thread: loop. */
+ * Wired by cmd/node/node.c. Thread: loop. */
 #pragma once
 
 #include "broker/auth/account.h"

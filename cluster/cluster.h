@@ -29,7 +29,7 @@ enum frame_type {
     FRAME_REPAIR,    /* cluster/repair.c: messages of a damaged block */
     FRAME_CATCHUP,   /* cluster/catchup_frame.h: a checkpoint in chunks */
     FRAME_DISK,      /* cmd/disk_watch.c: a node's disk is full */
-    FRAME_DIGEST,    /* cmd/digest_watch.c: a node's state at an entry */
+    FRAME_DIGEST,    /* cmd/node/digest_watch.c: a node's state at an entry */
     FRAME_TYPES
 };
 enum cluster_lane { CLUSTER_CONTROL, CLUSTER_STREAM, CLUSTER_DATA }; /* as transport_lane */

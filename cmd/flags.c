@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "cmd/conf.h"
-#include "cmd/conf_lex.h"
+#include "cmd/conf/conf.h"
+#include "cmd/conf/conf_lex.h"
 #include "store/base/err.h"
 
 enum flag_kind {

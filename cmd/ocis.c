@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/net/tls_cert.h"
-#include "cmd/conf_value.h"
+#include "cmd/conf/conf_value.h"
 #include "cmd/ocis_yaml.h"
 #include "cmd/version.h"
 #include "store/base/err.h"

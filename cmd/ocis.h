@@ -4,8 +4,8 @@
  * cluster. Thread: the program's, before the loop. */
 #pragma once
 
-#include "cmd/conf.h"
-#include "cmd/node.h"
+#include "cmd/conf/conf.h"
+#include "cmd/node/node.h"
 #include "store/base/logger.h"
 
 #define OCIS_GRACE_NS (3 * NS_PER_S) /* still serving, so that other services can deregister */

@@ -1,5 +1,5 @@
 /* sm.h - SEAM: Raft above, what is replicated below. store/state/ implements it, joined in
- * cmd/node.c, so that neither knows the other. */
+ * cmd/node/node.c, so that neither knows the other. */
 #pragma once
 
 #include "store/base/slice.h"

@@ -2,7 +2,7 @@
  * can be upgraded one by one.
  *
  * The replicated state has a feature level: 1 at first. The leader raises it, by a command, once every
- * node speaks a higher one (cmd/level_watch.h); it never goes down. A command of a level above 1 says so
+ * node speaks a higher one (cmd/node/level_watch.h); it never goes down. A command of a level above 1 says so
  * in front of its type, and apply refuses it while the state's level is lower: by that number alone, so
  * that nodes that know the command and nodes that don't come to the same result. A node whose build
  * doesn't speak the state's level is refused by the others, and doesn't start on such a store.

@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cmd/conf.h"
+#include "cmd/conf/conf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes);
 

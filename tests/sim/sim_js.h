@@ -1,8 +1,8 @@
-/* sim_js.h - scenario: whole nodes (cmd/node.c) on the simulated network, disk and map, with
+/* sim_js.h - scenario: whole nodes (cmd/node/node.c) on the simulated network, disk and map, with
  * clients that publish, read and consume, under faults, then calm. */
 #pragma once
 
-#include "cmd/node.h"
+#include "cmd/node/node.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_faults.h"
 #include "tests/sim/sim_kv.h"

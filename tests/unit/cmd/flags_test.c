@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/conf.h"
+#include "cmd/conf/conf.h"
 #include "cmd/flags.h"
 #include "store/base/err.h"
 

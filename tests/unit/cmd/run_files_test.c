@@ -16,7 +16,7 @@
 
 #include "cmd/run_files.h"
 #include "cmd/signals.h"
-#include "cmd/tool_signal.h"
+#include "cmd/tool/tool_signal.h"
 #include "store/base/err.h"
 
 static char dir[64];

@@ -1,0 +1,326 @@
+/* conf.c - see conf.h. */
+#include "cmd/conf/conf.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/auth/claims.h"
+#include "broker/auth/permissions.h"
+#include "cmd/conf/conf_lex.h"
+#include "cmd/conf/conf_links.h"
+#include "cmd/conf/conf_load.h"
+#include "cmd/conf/conf_operator.h"
+#include "store/base/err.h"
+#include "store/base/logger.h"
+#include "store/base/map.h"
+
+#define PORT_DEFAULT 4222
+#define STORE_DIR_BYTES_MAX 1000
+
+static struct conf_loader loader_of(struct conf *c)
+{
+    return (struct conf_loader){.conf = c};
+}
+
+void conf_init(struct conf *c)
+{
+    *c = (struct conf){0};
+    struct conf_loader l = loader_of(c);
+    l.last = &l.todo;
+    conf_value_defaults(&l, "", c);
+    conf_value_defaults(&l, "jetstream", &c->jetstream);
+    CHECK_EQ(c->errors, 0);
+}
+
+void conf_free(struct conf *c)
+{
+    for (size_t i = 0; i < c->permissions_count; i++)
+        permissions_free(c->permissions[i]);
+    free(c->permissions);
+    conf_operator_free(c);
+    conf_tree_free(&c->tree);
+    arena_free(&c->arena);
+    *c = (struct conf){0};
+}
+
+/* ---- reading ---- */
+
+static int load_tree(struct conf *c, int rc)
+{
+    struct conf_loader l = loader_of(c);
+    l.last = &l.todo;
+    if (rc != 0) {
+        snprintf(c->error, sizeof c->error, "%s%s", rc == E_MALFORMED ? "Parse error: " : "",
+                 c->tree.error);
+        c->errors++;
+        return rc;
+    }
+    conf_value_section(&l, c->tree.root, "", c);
+    conf_load_sections(&l);
+    return c->errors == 0 ? 0 : E_MALFORMED;
+}
+
+int conf_read(struct conf *c, const char *path)
+{
+    CHECK(c->tree.root == NULL);
+    c->file = arena_string(&c->arena, text_of(path));
+    return load_tree(c, conf_tree_load(&c->tree, path));
+}
+
+int conf_read_text(struct conf *c, const char *name, struct text text)
+{
+    CHECK(c->tree.root == NULL);
+    c->file = arena_string(&c->arena, text_of(name));
+    return load_tree(c, conf_tree_parse(&c->tree, name, text));
+}
+
+/* The section of "cluster.authorization.user", its struct and its last name; NULL: no such section.
+ */
+static const char *find_section(struct conf *c, const char *path, uint8_t **base, const char **name)
+{
+    const char *section = "";
+    char part[64];
+    *base = (uint8_t *)c;
+    for (const char *dot; (dot = strchr(path, '.')) != NULL; path = dot + 1) {
+        snprintf(part, sizeof part, "%.*s", (int)(dot - path), path);
+        const struct conf_key *k = conf_keys_find(section, part);
+        if (k == NULL) return NULL;
+        bool js = k->type == CONF_T_CUSTOM && strcmp(part, "jetstream") == 0;
+        if (k->type != CONF_T_SECTION && !js) return NULL;
+        *base += k->offset;
+        **(bool **)(void *)base = true; /* `given` */
+        section = js ? "jetstream" : k->note;
+    }
+    *name = path;
+    return section;
+}
+
+int conf_set(struct conf *c, const char *path, const char *value, const char *origin)
+{
+    struct conf_loader l = loader_of(c);
+    uint8_t *base;
+    const char *name;
+    l.last = &l.todo;
+    const char *section = find_section(c, path, &base, &name);
+    if (section == NULL || conf_keys_find(section, name) == NULL) return E_NOTFOUND;
+    struct conf_node *n = arena_alloc(&c->arena, sizeof *n);
+    n->kind = CONF_STRING;
+    n->file = arena_string(&c->arena, text_of(origin));
+    n->key = arena_string(&c->arena, text_of(name));
+    n->text = arena_string(&c->arena, text_of(value));
+    conf_load_member(&l, section, n, base);
+    conf_load_sections(&l);
+    return c->errors == 0 ? 0 : E_MALFORMED;
+}
+
+/* ---- what several keys must agree on ---- */
+
+static void problem(struct conf_loader *l, const char *text)
+{
+    conf_value_error(l, NULL, "%s", text);
+}
+
+struct name_entry {
+    const char *name;
+};
+
+static struct text name_key(const void *value)
+{
+    return text_of(((const struct name_entry *)value)->name);
+}
+
+static void check_user(struct conf_loader *l, const struct conf_user *u)
+{
+    struct nkey key;
+    if (u->nkey != NULL && (!nkey_decode(text_of(u->nkey), &key) || key.kind != 'U'))
+        conf_value_error(l, u->node, "not a valid public nkey for a user: \"%s\"", u->nkey);
+    if (u->nkey != NULL && (u->name != NULL || u->password != NULL))
+        conf_value_error(l, u->node, "nkey users do not take usernames or passwords");
+    for (size_t i = 0; i < u->connection_types.count; i++) {
+        if (claims_type_of(text_of(u->connection_types.at[i])) == 0)
+            conf_value_error(l, u->node, "unknown connection type \"%s\"",
+                             u->connection_types.at[i]);
+    }
+}
+
+/* One user of a name in all accounts: a login names no account. */
+static void check_users(struct conf_loader *l, struct map *names, const struct conf_users *users)
+{
+    for (size_t i = 0; i < users->count; i++) {
+        const struct conf_user *u = &users->at[i];
+        const char *name = u->name != NULL ? u->name : u->nkey;
+        check_user(l, u);
+        if (name == NULL) {
+            conf_value_error(l, u->node, "user entry requires a user");
+        } else if (map_get(names, text_of(name)) != NULL) {
+            conf_value_error(l, u->node, "duplicate user \"%s\" detected", name);
+        } else {
+            struct name_entry *e = arena_alloc(&l->conf->arena, sizeof *e);
+            e->name = name;
+            map_put(names, e);
+        }
+    }
+}
+
+static void give_permissions(const struct conf_users *users, struct permissions *p)
+{
+    for (size_t i = 0; i < users->count; i++) {
+        if (users->at[i].permissions == NULL) users->at[i].permissions = p;
+    }
+}
+
+static void finish_users(struct conf_loader *l)
+{
+    struct conf *c = l->conf;
+    struct conf_auth *auth = &c->authorization;
+    struct map names;
+    map_init(&names, 0, name_key);
+    check_users(l, &names, &auth->users);
+    give_permissions(&auth->users, auth->default_permissions);
+    for (size_t i = 0; i < c->account_count; i++) {
+        struct conf_account *a = &c->accounts[i];
+        check_users(l, &names, &a->users);
+        give_permissions(&a->users, a->default_permissions);
+    }
+    if (auth->users.count != 0 && auth->user != NULL)
+        problem(l, "can not have a single user/pass and a users array");
+    if (auth->users.count != 0 && auth->token != NULL)
+        problem(l, "can not have a token and a users array");
+    if (auth->user != NULL && auth->token != NULL) problem(l, "cannot have a user/pass and token");
+    if (auth->password != NULL && auth->user == NULL) /* as in nats-server, which says nothing */
+        conf_value_warn(l, NULL, "the password has no effect: it needs a user name beside it");
+    const char *const anonymous[] = {c->no_auth_user, c->websocket.no_auth_user};
+    for (size_t i = 0; i < ARRAY_COUNT(anonymous); i++) {
+        if (anonymous[i] == NULL || map_get(&names, text_of(anonymous[i])) != NULL) continue;
+        conf_value_error(
+            l, NULL,
+            "no_auth_user: \"%s\" not present as user or nkey in authorization block or "
+            "account configuration",
+            anonymous[i]);
+    }
+    map_free(&names);
+}
+
+static bool has_space(const char *text)
+{
+    return text != NULL && strpbrk(text, " \t\r\n") != NULL;
+}
+
+static void finish_cluster(struct conf_loader *l)
+{
+    struct conf *c = l->conf;
+    struct conf_cluster *k = &c->cluster;
+    if (has_space(c->server_name)) problem(l, "server name cannot contain spaces");
+    if (has_space(k->name)) problem(l, "cluster name cannot contain spaces");
+    if (k->listen.port == 0 && k->route_count != 0)
+        problem(l, "solicited routes require cluster capabilities, e.g. --cluster");
+    if (k->listen.port != 0 && c->jetstream.enabled) {
+        if (c->server_name == NULL)
+            problem(l, "jetstream cluster requires `server_name` to be set");
+        if (k->name == NULL) problem(l, "jetstream cluster requires `cluster.name` to be set");
+    }
+    if (k->authorization.users.count != 0)
+        problem(l, "cluster authorization does not allow multiple users");
+    if (k->authorization.token != NULL) problem(l, "cluster authorization does not support tokens");
+}
+
+static void finish_accounts(struct conf_loader *l)
+{
+    struct conf *c = l->conf;
+    bool found = c->system_account == NULL || strcmp(c->system_account, "$SYS") == 0;
+    for (size_t i = 0; i < c->account_count && !found; i++)
+        found = strcmp(c->accounts[i].name, c->system_account) == 0;
+    for (size_t i = 0; i < c->account_claims_count && !found; i++)
+        found = strcmp(conf_operator_name(c, i), c->system_account) == 0;
+    if (!found)
+        conf_value_error(l, NULL, "system_account: account \"%s\" is not configured",
+                         c->system_account);
+    if (c->no_system_account && c->system_account != NULL)
+        problem(l, "can not set both system_account and no_system_account");
+}
+
+static void check_tls(struct conf_loader *l, const char *where, const struct conf_tls *tls)
+{
+    if (!tls->given || tls->certs != NULL) return;
+    if (tls->cert_file == NULL)
+        conf_value_error(l, NULL,
+                         "%s: error parsing X509 certificate/key pair: missing 'cert_file'", where);
+    else if (tls->key_file == NULL)
+        conf_value_error(l, NULL, "%s: missing 'key_file' in TLS configuration", where);
+}
+
+/* Configs of clients' suites name these blocks everywhere, so they may stand there; but nobody must
+ * believe that somebody is served. */
+static void warn_unserved(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    const struct {
+        const char *name;
+        bool given;
+    } blocks[] = {{"mqtt", c->mqtt.given},
+                  {"leafnodes", c->leafnodes.given},
+                  {"gateway", c->gateway.given},
+                  {"leafnodes.remotes", c->leafnodes.remotes != NULL}};
+    for (size_t i = 0; i < ARRAY_COUNT(blocks); i++) {
+        if (!blocks[i].given) continue;
+        conf_value_warn(l, NULL, "%s is not supported: who comes is refused, nobody is dialled",
+                        blocks[i].name);
+    }
+}
+
+static void finish_websocket(struct conf_loader *l)
+{
+    const struct conf_websocket *w = &l->conf->websocket;
+    if (!w->given || w->listen.port == 0) return;
+    if (!w->tls.given && !w->no_tls) problem(l, "websocket requires TLS configuration");
+    check_tls(l, "websocket", &w->tls);
+    if (w->compression)
+        conf_value_warn(l, NULL, "websocket.compression has no effect: it is not supported");
+}
+
+/* Names of files are added to it where there is room for so much. */
+static void check_store_dir(struct conf_loader *l, const char *dir)
+{
+    if (dir != NULL && strlen(dir) > STORE_DIR_BYTES_MAX)
+        conf_value_error(l, NULL, "store_dir: a path may have %d characters", STORE_DIR_BYTES_MAX);
+}
+
+int conf_finish(struct conf *c)
+{
+    struct conf_loader l = loader_of(c);
+    l.last = &l.todo;
+    if (c->listen.port == 0) c->listen.port = PORT_DEFAULT;
+    if (c->max_payload > c->max_pending)
+        conf_value_error(&l, NULL, "max_payload (%lld) cannot be higher than max_pending (%lld)",
+                         (long long)c->max_payload, (long long)c->max_pending);
+    if (c->lame_duck_grace_ns >= c->lame_duck_duration_ns)
+        problem(&l, "lame duck grace period should be strictly lower than lame duck duration");
+    if (c->jetstream.domain != NULL && strpbrk(c->jetstream.domain, " .*>\t\r\n") != NULL)
+        problem(&l, "invalid domain name: may not contain ., *, > or spaces");
+    if (c->log_bytes_max != 0 && c->log_file == NULL)
+        conf_value_warn(&l, NULL, "logfile_size_limit has no effect: there is no log_file");
+    if (c->jetstream.max_storage > 0 || c->jetstream.max_memory > 0)
+        conf_value_warn(&l, NULL,
+                        "jetstream.max_file_store and max_memory_store hold nobody back: limit "
+                        "accounts, or set jetstream.disk_reserve");
+    check_store_dir(&l, c->store_dir);
+    check_store_dir(&l, c->jetstream.store_dir);
+    conf_operator_check(&l);
+    finish_users(&l);
+    finish_cluster(&l);
+    finish_accounts(&l);
+    warn_unserved(&l);
+    finish_websocket(&l);
+    if (c->https.port != 0 && !c->tls.given) problem(&l, "TLS cert and key required for HTTPS");
+    conf_links_check(&l);
+    check_tls(&l, "tls", &c->tls);
+    check_tls(&l, "cluster", &c->cluster.tls);
+    return c->errors == 0 ? 0 : E_INVAL;
+}
+
+void conf_log_warnings(const struct conf *c)
+{
+    for (size_t i = 0; i < c->warnings.count; i++)
+        LOG_CODE(WRN, LOG_CONFIG, "%s", c->warnings.at[i]);
+}

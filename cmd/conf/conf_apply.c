@@ -1,0 +1,445 @@
+/* conf_apply.c - see conf_apply.h. */
+#include "cmd/conf/conf_apply.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "broker/auth/claims.h"
+#include "cmd/conf/conf_links.h"
+#include "cmd/conf/conf_operator.h"
+#include "cmd/conf/ram.h"
+#include "store/base/json_out.h"
+#include "store/base/limits.h"
+#include "store/base/units.h"
+
+#define SHARE_PERCENT 75 /* of memory and free disk, as nats-server takes them */
+#define AUTH_TIMEOUT_NS ((int64_t)(2 * NS_PER_S)) /* when nothing is said */
+#define TLS_AUTH_NS ((int64_t)NS_PER_S)
+#define DISK_UNKNOWN_BYTES (INT64_C(1) << 40)
+#define FILES_OTHER 192 /* descriptors for the log, links to peers, who asks over HTTP */
+
+/* 0 is 'not given' and -1 'any free one' there; -1 is 'off' and 0 'any' here. */
+static int port_or_off(int64_t port)
+{
+    return port == 0 ? -1 : port < 0 ? 0 : (int)port;
+}
+
+static int port_or_any(int64_t port)
+{
+    return port < 0 ? 0 : (int)port;
+}
+
+/* ---- limits ---- */
+
+static uint32_t unlimited(int64_t value, uint32_t none)
+{
+    return value <= 0 ? none : (uint32_t)value;
+}
+
+/* Clients that took the last descriptor ended the node: its store couldn't make a file any more. Nor
+ * could that of the next one that they went to. The store is open twice while a checkpoint is read. */
+static uint32_t room_connections(void)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_cur > UINT32_MAX) return 0;
+    rlim_t all = files.rlim_cur, others = 2 * (all / LIMIT_TABLES_SHARE) + FILES_OTHER;
+    return (uint32_t)(others < all / 4 * 3 ? all - others : all / 4);
+}
+
+/* Who isn't told otherwise has a second after the longest handshake. */
+static uint64_t auth_timeout_ns(const struct conf *c)
+{
+    bool absent = c->authorization.timeout_ns == AUTH_TIMEOUT_NS;
+    return (uint64_t)(absent && c->tls.given ? c->tls.timeout_ns + TLS_AUTH_NS
+                                             : c->authorization.timeout_ns);
+}
+
+void conf_apply_limits(const struct conf *c, struct broker_options *o)
+{
+    o->max_payload = (uint64_t)c->max_payload;
+    o->max_control_line = (uint64_t)c->max_control_line;
+    o->max_pending = (uint64_t)c->max_pending;
+    o->max_connections = unlimited(c->max_connections, UINT32_MAX);
+    o->room_connections = room_connections();
+    o->max_subscriptions = unlimited(c->max_subscriptions, 0);
+    o->max_sub_tokens = (uint32_t)c->max_sub_tokens;
+    o->max_closed_clients = (uint32_t)c->max_closed_clients;
+    o->ping_interval_ns = (uint64_t)c->ping_interval_ns;
+    o->ping_max = (uint32_t)c->ping_max;
+    o->write_deadline_ns = (uint64_t)c->write_deadline_ns;
+    o->auth_timeout_ns = auth_timeout_ns(c);
+    o->lame_duck_duration_ns = (uint64_t)c->lame_duck_duration_ns;
+    o->lame_duck_grace_ns = (uint64_t)c->lame_duck_grace_ns;
+    o->client_advertise = c->listen.advertise;
+    o->no_advertise = c->cluster.listen.no_advertise;
+    o->no_headers = c->no_header_support;
+    o->tags = c->server_tags.at;
+    o->tag_count = c->server_tags.count;
+    /* Without a value it stays what it was at the start: a share of what is free. */
+    if (c->jetstream.max_memory >= 0) o->js_max_memory = c->jetstream.max_memory;
+    if (c->jetstream.max_storage >= 0) o->js_max_file = c->jetstream.max_storage;
+    o->websocket.same_origin = c->websocket.same_origin;
+    o->websocket.origins = c->websocket.allowed_origins.at;
+    o->websocket.origin_count = c->websocket.allowed_origins.count;
+}
+
+/* ---- accounts and users ---- */
+
+static void set_account(struct account *to, const struct conf_account *a, const struct conf *c)
+{
+    const struct conf_account_js *js = &a->jetstream;
+    to->jetstream = c->jetstream.enabled && js->enabled;
+    to->max_conns = a->limits.max_connections;
+    to->max_subs = a->limits.max_subscriptions;
+    to->max_payload = a->limits.max_payload;
+    to->max_memory = js->max_memory;
+    to->max_storage = js->max_storage;
+    to->max_streams = js->max_streams;
+    to->max_consumers = js->max_consumers;
+    to->max_ack_pending = js->max_ack_pending;
+    to->memory_stream_bytes = js->memory_stream_bytes;
+    to->storage_stream_bytes = js->disk_stream_bytes;
+    to->max_bytes_required = js->max_bytes_required;
+}
+
+static void set_accounts(const struct conf *c, struct accounts *accounts)
+{
+    bool only_builtin = true;
+    const char *system = c->system_account == NULL ? "$SYS" : c->system_account;
+    struct account *global = accounts_global(accounts);
+    for (struct account *at = NULL; (at = accounts_next(accounts, at)) != NULL;)
+        at->jetstream = false;
+    conf_operator_accounts(c, accounts);
+    for (size_t i = 0; i < c->account_count; i++) {
+        const char *name = c->accounts[i].name;
+        set_account(accounts_add(accounts, text_of(name)), &c->accounts[i], c);
+        if (strcmp(name, "$G") != 0 && strcmp(name, system) != 0) only_builtin = false;
+    }
+    for (struct account *at = NULL; (at = accounts_next(accounts, at)) != NULL;)
+        at->system = strcmp(at->name, system) == 0;
+    /* Where nobody named accounts, the one that there is has JetStream; else those that ask for it.
+     */
+    if (only_builtin && !conf_operator_mode(c)) global->jetstream = c->jetstream.enabled;
+}
+
+static void add_user(struct conf_applied *a, const struct conf_user *u, struct account *account)
+{
+    size_t bytes = (a->user_count + 1) * sizeof *a->users;
+    a->users = check_realloc(a->users, bytes);
+    struct broker_user *to = &a->users[a->user_count++];
+    *to = (struct broker_user){
+        .name = check_strdup(u->name == NULL ? "" : u->name),
+        .password = check_strdup(u->password == NULL ? "" : u->password),
+        .nkey = u->nkey == NULL ? NULL : check_strdup(u->nkey),
+        .account = account,
+        .permissions = u->permissions,
+    };
+    for (size_t i = 0; i < u->connection_types.count; i++)
+        to->types |= claims_type_of(text_of(u->connection_types.at[i]));
+}
+
+static void
+add_users(struct conf_applied *a, const struct conf_users *users, struct account *account)
+{
+    for (size_t i = 0; i < users->count; i++)
+        add_user(a, &users->at[i], account);
+}
+
+static void free_users(struct conf_applied *a)
+{
+    for (size_t i = 0; i < a->user_count; i++) {
+        free(a->users[i].name);
+        free(a->users[i].password);
+        free(a->users[i].nkey);
+    }
+    free(a->users);
+    a->users = NULL;
+    a->user_count = 0;
+}
+
+/* Users of the system account alone don't close the server: others stay anonymous, as long as
+ * nothing else asks for a login. */
+static bool stays_open(const struct conf *c)
+{
+    const char *system = c->system_account == NULL ? "$SYS" : c->system_account;
+    return !c->authorization.given && c->no_auth_user == NULL && c->account_count == 1 &&
+           strcmp(c->accounts[0].name, system) == 0 && c->accounts[0].users.count != 0;
+}
+
+/* name NULL: nobody. */
+static const struct broker_user *user_named(const struct conf_applied *a, const char *name)
+{
+    for (size_t i = 0; i < a->user_count && name != NULL; i++) {
+        const struct broker_user *u = &a->users[i];
+        if (strcmp(u->nkey != NULL ? u->nkey : u->name, name) == 0) return u;
+    }
+    return NULL;
+}
+
+void conf_apply_users(const struct conf *c, struct conf_applied *a, struct broker_options *o)
+{
+    const struct conf_auth *auth = &c->authorization;
+    if (a->accounts == NULL) a->accounts = accounts_new();
+    free_users(a);
+    set_accounts(c, a->accounts);
+    arena_free(&a->links);
+    conf_links_apply(c, &a->links, a->accounts);
+    conf_operator_links(c, &a->links, a->accounts);
+    struct account *global = accounts_global(a->accounts);
+    const struct conf_user single = {
+        .name = auth->user, .password = auth->password, .permissions = auth->default_permissions};
+    /* Nobody can log in under a name with a blank in it: its account is all that it gives. */
+    const struct conf_user nobody = {.name = "no auth user", .password = "$2a$"};
+    if (auth->user != NULL) add_user(a, &single, global);
+    add_users(a, &auth->users, global);
+    for (size_t i = 0; i < c->account_count; i++) {
+        const struct conf_account *from = &c->accounts[i];
+        add_users(a, &from->users, accounts_get(a->accounts, text_of(from->name)));
+    }
+    const char *anonymous = c->no_auth_user;
+    if (stays_open(c)) {
+        add_user(a, &nobody, global);
+        anonymous = nobody.name;
+    }
+    o->accounts = a->accounts;
+    o->users = a->users;
+    o->user_count = a->user_count;
+    o->token = auth->token;
+    o->no_auth_account = NULL;
+    o->no_auth_user = user_named(a, anonymous);
+    o->websocket.no_auth_user = user_named(a, c->websocket.no_auth_user);
+    o->operator_mode = conf_operator_mode(c);
+    o->auth_required = a->user_count != 0 || auth->token != NULL || o->operator_mode;
+}
+
+/* ---- JetStream ---- */
+
+static void set_store_dir(const struct conf *c, char *to, size_t bytes)
+{
+    const char *dir = c->jetstream.store_dir != NULL ? c->jetstream.store_dir : c->store_dir;
+    if (dir != NULL) {
+        snprintf(to, bytes, "%s", dir);
+        return;
+    }
+    const char *temporary = getenv("TMPDIR");
+    snprintf(to, bytes, "%s/nats", temporary == NULL || temporary[0] == 0 ? "/tmp" : temporary);
+}
+
+static int64_t share(uint64_t bytes)
+{
+    uint64_t part = bytes / 100 * SHARE_PERCENT;
+    return part > INT64_MAX ? INT64_MAX : (int64_t)part;
+}
+
+static int64_t memory_share(void)
+{
+    uint64_t bytes = ram_bytes();
+    return bytes == 0 ? INT64_MAX : share(bytes);
+}
+
+/* The folder may not be there yet: then of the nearest one above it that is. */
+static int64_t disk_share(struct env *env, const char *dir)
+{
+    char path[4096];
+    uint64_t total, free_bytes;
+    snprintf(path, sizeof path, "%s", dir);
+    for (;;) {
+        if (env->ops->disk_space(env, path[0] == 0 ? "/" : path, &total, &free_bytes) == 0)
+            return share(free_bytes);
+        char *slash = strrchr(path, '/');
+        if (path[0] == 0 || strcmp(path, ".") == 0) return DISK_UNKNOWN_BYTES;
+        if (slash == NULL)
+            snprintf(path, sizeof path, ".");
+        else
+            *slash = 0;
+    }
+}
+
+static void apply_jetstream(const struct conf *c,
+                            struct env *env,
+                            struct conf_applied *a,
+                            struct node_options *o)
+{
+    const struct conf_jetstream *js = &c->jetstream;
+    set_store_dir(c, a->store_dir, sizeof a->store_dir);
+    o->store_dir = o->broker.store_dir = a->store_dir;
+    o->broker.jetstream = js->enabled;
+    o->log_bytes_max = (uint64_t)js->raft_log_max;
+    o->broker.domain = js->domain;
+    o->broker.js_lenient = !js->strict;
+    o->broker.js_max_ack_pending = js->limits.max_ack_pending;
+    o->broker.js_max_request_batch = js->limits.max_request_batch;
+    o->broker.js_duplicate_window_ns = js->limits.duplicate_window_ns;
+    o->broker.js_max_memory = memory_share(); /* unless said otherwise: conf_apply_limits */
+    o->scrub_rate = js->scrub_rate;
+    o->disk_reserve = js->disk_reserve;
+    o->broker.js_max_file = disk_share(env, a->store_dir);
+}
+
+/* ---- cluster ---- */
+
+static void apply_cluster(const struct conf *c, struct conf_applied *a, struct node_options *o)
+{
+    const struct conf_cluster *k = &c->cluster;
+    o->clustered = k->listen.port != 0;
+    o->cluster_name = k->name;
+    /* Peers must agree on a name, so one that is made up has to be the same everywhere. */
+    if (o->clustered && o->cluster_name == NULL) o->cluster_name = "default";
+    o->broker.cluster_name = o->cluster_name;
+    o->cluster_host = k->listen.host == NULL ? c->listen.host : k->listen.host;
+    o->cluster_port = port_or_any(k->listen.port);
+    o->cluster_advertise = k->listen.advertise;
+    o->cluster_user = k->authorization.user;
+    o->cluster_password = k->authorization.password;
+    a->routes = check_alloc(k->route_count * sizeof *a->routes);
+    for (size_t i = 0; i < k->route_count; i++) {
+        const struct conf_route *from = &k->routes[i];
+        snprintf(a->routes[i].host, sizeof a->routes[i].host, "%s", from->host);
+        a->routes[i].port = (int)from->port;
+        if (o->cluster_user != NULL || from->user == NULL) continue;
+        o->cluster_user = from->user;
+        o->cluster_password = from->password;
+    }
+    o->routes = o->broker.routes = a->routes;
+    o->broker.route_count = k->route_count;
+    o->route_count = k->route_count;
+}
+
+int conf_apply_tls(struct conf *c,
+                   struct env *env,
+                   struct conf_applied *a,
+                   struct broker_options *o)
+{
+    int rc = conf_tls_load(c, env, &a->tls);
+    if (rc != 0) return rc;
+    o->tls = c->tls.given ? a->tls.client : NULL;
+    o->allow_non_tls = c->allow_non_tls;
+    o->http_tls = a->tls.monitor;
+    o->websocket.tls = a->tls.websocket;
+    o->cluster_tls = a->tls.cluster;
+    return 0;
+}
+
+/* headers: { Name: value }, as lines of the answer. */
+static char *ws_headers(const struct conf_node *map)
+{
+    struct writer w;
+    if (map == NULL || map->kind != CONF_MAP) return NULL;
+    writer_init(&w, 128);
+    for (const struct conf_node *m = map->first; m != NULL; m = m->next) {
+        char line[1024];
+        int bytes = snprintf(line, sizeof line, "%s: %s\r\n", m->key, m->text);
+        bool fits =
+            bytes > 0 && (size_t)bytes < sizeof line && strcspn(line, "\r\n") + 2 == (size_t)bytes;
+        if (fits) writer_put(&w, line, (size_t)bytes);
+    }
+    writer_u8(&w, 0);
+    char *lines = check_strdup((const char *)w.base);
+    writer_free(&w);
+    return lines;
+}
+
+static const char *listen_host(const struct conf *c, const struct conf_listen *at)
+{
+    if (at->port == 0) return NULL;
+    return at->host == NULL ? c->listen.host : at->host;
+}
+
+static struct broker_port stranger(const struct conf *c, const struct conf_listen *at)
+{
+    return (struct broker_port){.host = listen_host(c, at), .port = port_or_any(at->port)};
+}
+
+static void apply_others(const struct conf *c, struct conf_applied *a, struct broker_options *o)
+{
+    const struct conf_websocket *w = &c->websocket;
+    a->ws_headers = ws_headers(w->headers);
+    o->websocket = (struct broker_websocket){
+        .host = listen_host(c, &w->listen),
+        .advertise = w->listen.advertise,
+        .port = port_or_any(w->listen.port),
+        .no_auth_user = o->websocket.no_auth_user,
+        .handshake_timeout_ns = (uint64_t)w->handshake_timeout_ns,
+        .headers = a->ws_headers,
+        .user_cookie = w->user_cookie,
+        .pass_cookie = w->pass_cookie,
+        .token_cookie = w->token_cookie,
+        .jwt_cookie = w->jwt_cookie,
+    };
+    o->leafnodes = stranger(c, &c->leafnodes.listen);
+    o->gateway = stranger(c, &c->gateway.listen);
+    o->mqtt = stranger(c, &c->mqtt.listen);
+}
+
+void conf_apply_metadata(const struct conf *c, struct conf_applied *a, struct broker_options *o)
+{
+    struct writer w;
+    struct json_out j;
+    free(a->metadata);
+    o->metadata = a->metadata = NULL;
+    if (c->server_metadata == NULL || c->server_metadata->kind != CONF_MAP) return;
+    writer_init(&w, 128);
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    for (const struct conf_node *n = c->server_metadata->first; n != NULL; n = n->next)
+        if (n->text != NULL) json_out_string(&j, n->key, n->text);
+    json_out_object_end(&j);
+    writer_u8(&w, 0);
+    a->metadata = check_alloc(w.bytes);
+    memcpy(a->metadata, w.base, w.bytes);
+    writer_free(&w);
+    o->metadata = a->metadata;
+}
+
+int conf_apply(struct conf *c, struct env *env, struct conf_applied *a, struct node_options *o)
+{
+    struct broker_options *b = &o->broker;
+    *a = (struct conf_applied){0};
+    b->server_name = c->server_name;
+    b->host = c->listen.host;
+    b->port = port_or_any(c->listen.port);
+    b->http_host = c->http.host != NULL    ? c->http.host
+                   : c->https.host != NULL ? c->https.host
+                                           : c->listen.host;
+    b->http_port = port_or_off(c->http.port);
+    b->https_port = port_or_any(c->https.port);
+    if (strcmp(c->http_base_path, "/") != 0) b->http_base_path = c->http_base_path;
+    apply_jetstream(c, env, a, o);
+    conf_apply_users(c, a, b);
+    apply_cluster(c, a, o);
+    apply_others(c, a, b);
+    conf_apply_limits(c, b);
+    conf_apply_metadata(c, a, b);
+    int rc = conf_apply_tls(c, env, a, b);
+    o->cluster_tls = a->tls.cluster;
+    return rc;
+}
+
+void conf_apply_free(struct conf_applied *a)
+{
+    free_users(a);
+    free(a->routes);
+    arena_free(&a->links);
+    free(a->ws_headers);
+    free(a->metadata);
+    if (a->accounts != NULL) accounts_free(a->accounts);
+    conf_tls_free(&a->tls);
+    *a = (struct conf_applied){0};
+}
+
+void conf_apply_logger(const struct conf *c, bool json, struct logger_options *o)
+{
+    *o = (struct logger_options){
+        .file = c->log_file,
+        .debug = c->debug,
+        .trace = c->trace,
+        .time = c->logtime,
+        .time_utc = c->logtime_utc,
+        .json = json,
+        .bytes_max = (uint64_t)c->log_bytes_max,
+        .files_max = (unsigned)c->log_files_max,
+    };
+}

@@ -1,0 +1,11 @@
+/* conf_links.h - exports and imports between the accounts of a configuration. */
+#pragma once
+
+#include "broker/auth/account.h"
+#include "cmd/conf/conf_value.h"
+
+/* Gives each account its links; those it had are forgotten. Accounts that imports name must be
+ * there: others are left out. All memory comes from the arena. */
+void conf_links_apply(const struct conf *c, struct arena *arena, struct accounts *accounts);
+/* Is each import allowed, and each mapping possible? */
+void conf_links_check(struct conf_loader *l);

@@ -1,0 +1,103 @@
+/* conf_mappings.c - see conf_mappings.h. */
+#include "cmd/conf/conf_mappings.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "broker/core/mappings.h"
+
+static void wrong(struct conf_loader *l, const struct conf_node *n, const char *what)
+{
+    if (l != NULL) conf_value_error(l, n, "mappings: %s", what);
+}
+
+/* 50 or "50%". */
+static bool read_weight(const struct conf_node *n, uint32_t *out)
+{
+    char *end;
+    long weight = n->kind == CONF_INT ? (long)n->number : -1;
+    if (n->kind == CONF_STRING) {
+        weight = strtol(n->text, &end, 10);
+        if (end == n->text || (strcmp(end, "%") != 0 && *end != '\0')) return false;
+    }
+    if (weight < 0 || weight > 100) return false;
+    *out = (uint32_t)weight;
+    return true;
+}
+
+static bool is_named(const struct conf_node *n, const char *name)
+{
+    return n->key != NULL && strcasecmp(n->key, name) == 0;
+}
+
+static void read_dest(struct conf_loader *l,
+                      const struct conf_node *n,
+                      struct arena *arena,
+                      struct account_mapping *to)
+{
+    struct account_mapping_dest d = {.weight = 100};
+    if (n->kind == CONF_STRING) {
+        d.subject = arena_string(arena, text_of(n->text));
+    } else if (n->kind == CONF_MAP) {
+        for (const struct conf_node *m = n->first; m != NULL; m = m->next) {
+            if (is_named(m, "dest") || is_named(m, "destination") || is_named(m, "subject"))
+                d.subject = arena_string(arena, text_of(m->text));
+            else if (is_named(m, "cluster"))
+                d.cluster = arena_string(arena, text_of(m->text));
+            else if (!is_named(m, "weight"))
+                wrong(l, m, "a destination has subject, weight and cluster");
+            else if (!read_weight(m, &d.weight))
+                wrong(l, m, "a weight is a percentage");
+        }
+    }
+    if (d.subject == NULL || d.subject[0] == '\0') {
+        wrong(l, n, "a destination needs a subject");
+        return;
+    }
+    to->dests[to->count++] = d;
+}
+
+void conf_mappings_read(struct conf_loader *l,
+                        const struct conf_node *n,
+                        struct arena *arena,
+                        struct account_links *to)
+{
+    if (n == NULL) return;
+    if (n->kind != CONF_MAP) {
+        wrong(l, n, "expected a map");
+        return;
+    }
+    to->mappings = arena_alloc(arena, (n->count + 1) * sizeof *to->mappings);
+    for (const struct conf_node *m = n->first; m != NULL; m = m->next) {
+        struct account_mapping *row = &to->mappings[to->mapping_count++];
+        row->from = arena_string(arena, text_of(m->key));
+        row->dests = arena_alloc(arena, (m->count + 1) * sizeof *row->dests);
+        if (m->kind != CONF_ARRAY) {
+            read_dest(l, m, arena, row);
+            continue;
+        }
+        for (const struct conf_node *d = m->first; d != NULL; d = d->next)
+            read_dest(l, d, arena, row);
+    }
+}
+
+void conf_mappings_check(struct conf_loader *l,
+                         const char *account,
+                         const struct account_mapping *rows,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct mappings *m;
+        const char *why;
+        const char *clusters[] = {NULL, l->conf->cluster.name};
+        for (size_t k = 0; k < ARRAY_COUNT(clusters); k++) {
+            int rc = mappings_new(&rows[i], 1, clusters[k], &m, &why);
+            mappings_free(m);
+            if (rc == 0) continue;
+            conf_value_error(l, NULL, "account %s: mapping of \"%s\": %s", account, rows[i].from,
+                             why);
+            break;
+        }
+    }
+}

@@ -1,0 +1,17 @@
+/* conf_operator.h - operator mode: accounts that come from JWTs in the file (`resolver: MEMORY`),
+ * signed by operators whom the file names. */
+#pragma once
+
+#include "broker/auth/account.h"
+#include "cmd/conf/conf_value.h"
+
+bool conf_operator_mode(const struct conf *c);
+/* Decodes all JWTs and verifies who signed them; what they say lives in the conf from then on. */
+void conf_operator_check(struct conf_loader *l);
+void conf_operator_free(struct conf *c);
+/* The nth account's name: its public key. */
+const char *conf_operator_name(const struct conf *c, size_t n);
+/* Accounts with their limits and claims. */
+void conf_operator_accounts(const struct conf *c, struct accounts *accounts);
+/* Their exports and imports, once all accounts are there; memory as in conf_links_apply. */
+void conf_operator_links(const struct conf *c, struct arena *arena, struct accounts *accounts);

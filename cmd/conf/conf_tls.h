@@ -1,0 +1,18 @@
+/* conf_tls.h - the tls blocks of a configuration, as certificates and rules that are loaded. Thread:
+ * loop, or before it runs. */
+#pragma once
+
+#include "cluster/net/tls_conf.h"
+#include "cmd/conf/conf.h"
+
+/* NULL: that listener has no TLS. Once there is one it stays until conf_tls_free, whatever a reload
+ * says: connections point to it. */
+struct conf_tls_set {
+    struct tls_conf *client, *monitor, *cluster, *websocket;
+};
+
+/* Can all that the configuration names be loaded? E_INVAL with c->error. */
+NODISCARD int conf_tls_check(struct conf *c);
+/* Loads, or loads anew. E_INVAL with c->error: nothing was exchanged. */
+NODISCARD int conf_tls_load(struct conf *c, struct env *env, struct conf_tls_set *set);
+void conf_tls_free(struct conf_tls_set *set);

@@ -1,0 +1,62 @@
+#include "cmd/conf/ram.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATH_BYTES 4096
+
+static uint64_t read_limit(const char *path)
+{
+    uint64_t bytes;
+    FILE *f = fopen(path, "re");
+    if (f == NULL) return UINT64_MAX;
+    if (fscanf(f, "%" SCNu64, &bytes) != 1) bytes = UINT64_MAX; /* "max" */
+    fclose(f);
+    return bytes;
+}
+
+uint64_t ram_limit(const char *mount, const char *group, const char *file)
+{
+    char at[PATH_BYTES], path[2 * PATH_BYTES];
+    uint64_t least = UINT64_MAX;
+    snprintf(at, sizeof at, "%s", group);
+    for (;;) {
+        snprintf(path, sizeof path, "%s%s/%s", mount, at, file);
+        uint64_t bytes = read_limit(path);
+        if (bytes < least) least = bytes;
+        char *slash = strrchr(at, '/');
+        if (slash == NULL) return least;
+        *slash = 0;
+    }
+}
+
+/* A line is "number:controllers:path"; the second version has no controllers. */
+static uint64_t line_limit(char *line)
+{
+    line[strcspn(line, "\n")] = 0;
+    char *controllers = strchr(line, ':');
+    char *group = controllers == NULL ? NULL : strchr(controllers + 1, ':');
+    if (group == NULL) return UINT64_MAX;
+    *group++ = 0;
+    controllers++;
+    if (controllers[0] == 0) return ram_limit("/sys/fs/cgroup", group, "memory.max");
+    if (strcmp(controllers, "memory") != 0) return UINT64_MAX;
+    return ram_limit("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
+}
+
+uint64_t ram_bytes(void)
+{
+    long pages = sysconf(_SC_PHYS_PAGES), page_bytes = sysconf(_SC_PAGESIZE);
+    uint64_t least = pages <= 0 || page_bytes <= 0 ? 0 : (uint64_t)pages * (uint64_t)page_bytes;
+    char line[PATH_BYTES];
+    FILE *f = fopen("/proc/self/cgroup", "re");
+    if (f == NULL) return least;
+    while (fgets(line, sizeof line, f) != NULL) {
+        uint64_t bytes = line_limit(line);
+        if (bytes < least) least = bytes;
+    }
+    fclose(f);
+    return least;
+}

@@ -1,0 +1,137 @@
+#include "cmd/node/digest_watch.h"
+
+#include <stdlib.h>
+
+#include "store/base/limits.h"
+#include "store/base/logger.h"
+#include "store/base/writer.h"
+#include "store/state/level.h"
+
+#define FORMAT 1
+#define MARKS 256 /* a node may be so many of them behind, and is still compared */
+#define MEMBERS_MAX (LIMIT_VOTERS * 2)
+
+struct said {
+    node_id id;
+    uint64_t digest;
+};
+struct mark {
+    log_index index;
+    size_t count;
+    struct said said[MEMBERS_MAX];
+};
+struct digest_watch {
+    struct digest_watch_options o;
+    struct mark marks[MARKS]; /* by index */
+    bool differs, torn;       /* said once */
+};
+
+static const struct said *said_by(const struct mark *m, node_id id)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->said[i].id == id) return &m->said[i];
+    }
+    return NULL;
+}
+
+/* How many voters said this digest. */
+static size_t agree(const struct mark *m,
+                    const struct group_member *members,
+                    size_t count,
+                    uint64_t digest)
+{
+    size_t same = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct said *s = members[i].voter ? said_by(m, members[i].id) : NULL;
+        same += s != NULL && s->digest == digest;
+    }
+    return same;
+}
+
+static void judge(struct digest_watch *d, const struct mark *m)
+{
+    struct group_member members[MEMBERS_MAX];
+    const struct said *own = said_by(m, d->o.self);
+    if (own == NULL || d->differs) return;
+    size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members)), voters = 0, said = 0;
+    size_t most = 0;
+    uint64_t common = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct said *s = members[i].voter ? said_by(m, members[i].id) : NULL;
+        size_t same = s == NULL ? 0 : agree(m, members, count, s->digest);
+        voters += members[i].voter;
+        said += s != NULL;
+        if (same <= most) continue;
+        most = same;
+        common = s->digest;
+    }
+    bool majority = most > voters / 2;
+    if (majority && common != own->digest) {
+        d->differs = true;
+        LOG_CODE(ERR, LOG_DIFFERS,
+                 "at entry %llu this node's state is not what %zu of %zu voters have: it is fetched "
+                 "anew from them",
+                 (unsigned long long)m->index, most, voters);
+        d->o.differs(d->o.ctx);
+    } else if (!majority && voters > 1 && most + (voters - said) <= voters / 2 && !d->torn) {
+        d->torn = true;
+        LOG_CODE(ERR, LOG_DIFFERS,
+                 "at entry %llu no state has a majority among %zu voters: nothing is given up, an "
+                 "operator has to decide which node is right",
+                 (unsigned long long)m->index, voters);
+    }
+}
+
+void digest_watch_heard(struct digest_watch *d, node_id from, log_index index, uint64_t digest)
+{
+    struct mark *m = &d->marks[index / DIGEST_WATCH_EVERY % MARKS];
+    if (index % DIGEST_WATCH_EVERY != 0 || index < m->index) return;
+    if (index > m->index) *m = (struct mark){.index = index};
+    if (said_by(m, from) != NULL || m->count == ARRAY_COUNT(m->said)) return;
+    m->said[m->count++] = (struct said){.id = from, .digest = digest};
+    judge(d, m);
+}
+
+void digest_watch_tell(struct digest_watch *d, log_index index, uint64_t digest)
+{
+    struct cluster_peer *p = NULL;
+    while (d->o.cluster != NULL && (p = cluster_partner_next(d->o.cluster, p)) != NULL) {
+        struct writer w;
+        writer_init(&w, 32);
+        writer_u8(&w, FORMAT);
+        writer_u64(&w, index);
+        writer_u64(&w, digest);
+        struct slice part = writer_take(&w);
+        cluster_send(d->o.cluster, p->id, CLUSTER_CONTROL, FRAME_DIGEST, &part, 1);
+    }
+    digest_watch_heard(d, d->o.self, index, digest);
+}
+
+static void take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
+{
+    struct reader r = reader_of(body.at, body.bytes);
+    bool known = reader_u8(&r) == FORMAT;
+    log_index index = reader_u64(&r);
+    uint64_t digest = reader_u64(&r);
+    struct digest_watch *d = ctx;
+    (void)lane;
+    if (r.bad || !known) return;
+    group_peer_applied(d->o.group, from->id, index);
+    /* Versions that mean to be alike may still differ: that is no reason to give a state up. */
+    if (from->level == level_build.speaks) digest_watch_heard(d, from->id, index, digest);
+}
+
+struct digest_watch *digest_watch_new(const struct digest_watch_options *o)
+{
+    struct digest_watch *d = check_alloc(sizeof *d);
+    d->o = *o;
+    if (o->cluster != NULL) cluster_on(o->cluster, FRAME_DIGEST, take, d);
+    return d;
+}
+
+void digest_watch_free(struct digest_watch *d)
+{
+    if (d == NULL) return;
+    if (d->o.cluster != NULL) cluster_on(d->o.cluster, FRAME_DIGEST, NULL, NULL);
+    free(d);
+}

@@ -1,0 +1,46 @@
+#include "cmd/node/level_watch.h"
+
+#include "store/base/limits.h"
+#include "store/base/logger.h"
+#include "store/state/level.h"
+
+#define MEMBERS_MAX (LIMIT_VOTERS * 2)
+
+/* 0: not known, a member is away. */
+static uint32_t spoken_by_all(const struct level_watch *w)
+{
+    struct group_member members[MEMBERS_MAX];
+    size_t count = group_members(w->group, members, MEMBERS_MAX);
+    uint32_t level = level_build.speaks;
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id == w->self) continue;
+        const struct cluster_peer *p =
+            w->cluster == NULL ? NULL : cluster_peer(w->cluster, members[i].id);
+        if (p == NULL || !p->up) return 0;
+    }
+    struct cluster_peer *p = NULL; /* also who isn't a member, or not yet */
+    while (w->cluster != NULL && (p = cluster_peer_next(w->cluster, p)) != NULL) {
+        if (p->up && p->level < level) level = p->level;
+    }
+    return level;
+}
+
+void level_watch_look(struct level_watch *w)
+{
+    if (w->level >= level_build.speaks || !group_leads(w->group)) return;
+    struct command_level c = {.level = spoken_by_all(w)};
+    if (c.level <= w->level) return;
+    if (w->cluster != NULL) cluster_require(w->cluster, c.level);
+    entry_put_level(propose_open(w->group, 16), &c);
+    propose_close(w->group, NULL);
+}
+
+void level_watch_applied(struct level_watch *w)
+{
+    uint32_t level = state_level(w->state);
+    if (level == w->level) return;
+    if (level > 1)
+        LOG(INF, "Feature level %u: from now on nodes of earlier versions are refused", level);
+    w->level = level;
+    if (w->cluster != NULL) cluster_require(w->cluster, level);
+}

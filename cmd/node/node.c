@@ -1,0 +1,541 @@
+/* node.c - start: log and meta, then the state it replays into, then peers, then clients.
+ *
+ * A single node is its own leader at once, and accepts clients only when it has applied its log; a
+ * member of a cluster, when it has applied what the others have, or when there is no leader. Stop
+ * runs in reverse: leadership goes to a peer first, so that the others never miss us. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "cmd/node/node_impl.h"
+#include "store/base/bug.h"
+#include "store/base/err.h"
+#include "store/base/logger.h"
+#include "store/scrub.h"
+
+#define NODE_IDLE_FLUSH_NS (10 * NS_PER_S)
+#define NODE_SCRUB_MIN                                                                             \
+    MIB(1) /* a second: what is smaller than 86 GB is read more often than daily */
+#define NODE_SCRUB_S (24 * 60 * 60)
+#define FLUSH_BYTES MIB(128) /* the store's own default */
+
+/* The group opens before there are links (its log says who we are), so its transport goes through
+ * here. */
+static void
+node_send(void *ctx, node_id peer, enum transport_lane lane, struct slice *parts, size_t count)
+{
+    struct node *n = ctx;
+    if (n->cluster != NULL) {
+        n->transport.send(n->transport.ctx, peer, lane, parts, count);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        slice_release(&parts[i]);
+    }
+}
+static bool node_connected(void *ctx, node_id peer)
+{
+    struct node *n = ctx;
+    return n->cluster != NULL && n->transport.connected(n->transport.ctx, peer);
+}
+static size_t node_queued(void *ctx, node_id peer, enum transport_lane lane)
+{
+    struct node *n = ctx;
+    return n->cluster == NULL ? 0 : n->transport.queued(n->transport.ctx, peer, lane);
+}
+
+/* ---- state machine below the group ---- */
+
+static void flush_durable(void *ctx, struct store_at at)
+{
+    struct node *n = ctx;
+    if (n->group == NULL) return; /* it ended while the node stops */
+    group_sm_durable(n->group, at.index, at.term);
+    group_sm_ready(n->group);
+}
+static void store_ready(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->group != NULL) group_sm_ready(n->group);
+}
+static void flush_checkpoint(void *ctx)
+{
+    struct node *n = ctx;
+    node_catchup_flushed(n->catchup);
+}
+
+static log_index sm_index(void *ctx, log_term *term)
+{
+    struct node *n = ctx;
+    struct store_at at = state_at(n->state);
+    *term = at.term;
+    return at.index;
+}
+static int64_t sm_time(void *ctx, int64_t *skipped_ns)
+{
+    struct node *n = ctx;
+    *skipped_ns = state_skipped(n->state);
+    return state_now(n->state).ns;
+}
+static void applied(struct node *n, log_index index)
+{
+    level_watch_applied(&n->levels);
+    if (index % DIGEST_WATCH_EVERY == 0 && n->digests != NULL)
+        digest_watch_tell(n->digests, index, state_digest(n->state));
+}
+static int sm_apply(void *ctx, log_index index, log_term term, struct slice payload)
+{
+    struct node *n = ctx;
+    if (store_busy(n->store)) {
+        node_flush_start(&n->flush);
+        return E_AGAIN;
+    }
+    if (store_reading(n->store)) return E_AGAIN;
+    state_apply(n->state, index, term, payload);
+    store_applied(n->store, (struct store_at){.index = index, .term = term}, payload.bytes);
+    if (store_flush_due(n->store)) node_flush_start(&n->flush);
+    applied(n, index);
+    return 0;
+}
+static void sm_pass(void *ctx, log_index index, log_term term)
+{
+    struct node *n = ctx;
+    state_pass(n->state, index, term);
+    node_life_passed(&n->life, n->group, n->self);
+    applied(n, index);
+}
+static void sm_log_durable(void *ctx, log_index index)
+{
+    struct node *n = ctx;
+    node_catchup_log_durable(n->catchup, index);
+    node_flush_log_durable(&n->flush, index);
+    node_disk_log_durable(n->disk);
+}
+static void idle_flush(struct env_timer *t)
+{
+    struct node *n = CONTAINER_OF(t, struct node, idle_flush);
+    node_flush_start(&n->flush);
+    node_life_look(&n->life, n->group, n->self, n->flush.flushed);
+    level_watch_look(&n->levels);
+    if (n->cluster != NULL) cluster_log_hindrance(n->cluster, group_leader(n->group));
+    env_timer_start(t, NODE_IDLE_FLUSH_NS);
+}
+
+static void watch_batch(void *ctx, node_id origin, uint64_t incarnation, uint64_t number)
+{
+    struct node *n = ctx;
+    bool ours = origin == n->self && incarnation == propose_incarnation(n->group);
+    propose_batch(n->group, ours ? number : 0);
+}
+static void watch_result(void *ctx, const struct apply_result *r)
+{
+    struct node *n = ctx;
+    propose_result(n->group, r);
+}
+
+/* ---- start ---- */
+
+static void on_leader(void *ctx, node_id leader, log_term term, bool self)
+{
+    struct node *n = ctx;
+    (void)term;
+    if (self) LOG(INF, "JetStream cluster new metadata leader: %s", n->o.broker.server_name);
+    if (!self && leader != 0) node_life_give_up(&n->life, n->group);
+    if (n->broker == NULL) return;
+    if (self) level_watch_look(&n->levels);
+    broker_leadership(n->broker, leader, self);
+    if (self) node_listen_now(&n->listen);
+}
+
+static void gathered(void *ctx, struct text commands, bool calm)
+{
+    struct node *n = ctx;
+    if (n->broker != NULL) broker_gathered(n->broker, commands, calm);
+}
+static void gathered_all(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->broker != NULL) broker_gathered_all(n->broker);
+}
+
+static void flush_for_checkpoint(void *ctx)
+{
+    struct node *n = ctx;
+    node_flush_checkpoint(&n->flush);
+}
+static void give_up_state(struct node *n, const char *why)
+{
+    n->life.unfit = n->stopping ? NULL : why;
+    node_life_give_up(&n->life, n->group);
+}
+static void differs(void *ctx)
+{
+    give_up_state(ctx, QUARANTINE_DIFFERS " from what most nodes have\n");
+}
+static void cannot_be_copied(void *ctx)
+{
+    give_up_state(ctx, "no copy of it can be opened\n");
+}
+static void no_room_for_a_copy(void *ctx, uint64_t bytes)
+{
+    struct node *n = ctx;
+    if (!node_life_make_room(&n->life, bytes)) return;
+    LOG(WRN, "this node's old state makes way for the copy: it is treated as a damaged one");
+    give_up_state(n, "it makes way for a newer one\n");
+}
+
+static int finish_adoption(struct node *n, const char *dir)
+{
+    struct node_catchup_options co = {.env = n->o.env,
+                                      .dir = dir,
+                                      .kv_open = n->o.kv_open,
+                                      .kv_ctx = n->o.kv_ctx,
+                                      .flush = flush_for_checkpoint,
+                                      .damaged = cannot_be_copied,
+                                      .no_room = no_room_for_a_copy,
+                                      .ctx = n,
+                                      .restart = n->o.restart,
+                                      .restart_ctx = n->o.ctx};
+    return node_catchup_open(&co, &n->catchup);
+}
+static int store_dirs(struct node *n, char *log_dir, char *data_dir, size_t bytes)
+{
+    struct env *env = n->o.env;
+    char dir[1024];
+    snprintf(dir, sizeof dir, "%s/jetstream", n->o.store_dir);
+    int rc = env->ops->mkdir(env, dir);
+    if (rc == 0) rc = node_life_look_whose(&n->life);
+    if (rc == E_FOREIGN) return rc;
+    snprintf(log_dir, bytes, "%s/log", dir);
+    snprintf(data_dir, bytes, "%s/%s", dir, node_life_state_dir(&n->life));
+    if (rc == 0) rc = finish_adoption(n, dir);
+    if (rc == 0) rc = env->ops->mkdir(env, log_dir);
+    if (rc == 0) rc = env->ops->mkdir(env, data_dir);
+    if (rc != 0) LOG(ERR, "could not create storage directory %s: %s", dir, err_text(rc));
+    return rc;
+}
+
+static int open_group(struct node *n, const char *log_dir)
+{
+    struct group_options go = {
+        .env = n->o.env,
+        .dir = log_dir,
+        .identity = XXH3_64bits("gannet", 6),
+        .name = n->o.broker.server_name,
+        .sm = {.ctx = n,
+               .index = sm_index,
+               .time = sm_time,
+               .apply = sm_apply,
+               .pass = sm_pass,
+               .log_durable = sm_log_durable},
+        .transport = {.ctx = n,
+                      .send = node_send,
+                      .connected = node_connected,
+                      .queued = node_queued},
+        .log_bytes_max = n->o.log_bytes_max,
+        .catchup = node_catchup_seam(n->catchup),
+        .adopt = node_catchup_record(n->catchup),
+        .blind = n->life.refilling ? n->life.boots.flushed : 0,
+        .on_leader = on_leader,
+        .gathered = gathered,
+        .gathered_all = gathered_all,
+        .outdated = entry_void_publishes,
+        .ctx = n,
+    };
+    int rc = group_open(&go, &n->group);
+    if (rc == 0) return 0;
+    LOG(ERR, "Raft log in %s: %s", log_dir, err_text(rc));
+    return rc;
+}
+
+static uint64_t name_digest(const struct node *n)
+{
+    return XXH3_64bits(n->o.broker.server_name, strlen(n->o.broker.server_name));
+}
+
+/* Every start is a new incarnation as an origin; a disk's first start is a new one as a voter too.
+ */
+static int count_boot(struct node *n)
+{
+    struct log_facts facts = *group_facts(n->group);
+    if (!n->life.refilling) n->life.boots.flushed = boots_flushed(n->flush.flushed);
+    int rc = boots_count(n->o.env, n->life.quarantine.dir, &n->life.boots, &facts);
+    if (rc == 0) rc = group_facts_store(n->group, &facts);
+    n->self = boots_node_id(BUG_AMNESIAC_VOTES ? name_digest(n) : facts.incarnation);
+    return rc;
+}
+
+static int open_state(struct node *n, const char *data_dir)
+{
+    struct kv *kv = NULL;
+    uint64_t budget = n->o.budget_bytes;
+    int rc = n->o.kv_open(n->o.kv_ctx, n->o.env, data_dir, budget / 4, &kv);
+    if (rc == E_BUSY) {
+        LOG(ERR, "store in %s is in use: does this node run already?", data_dir);
+    } else if (rc != 0) {
+        LOG(ERR, "store in %s: %s", data_dir, err_text(rc));
+    }
+    if (rc != 0) return rc;
+    struct store_options so = {
+        .env = n->o.env, .kv = kv, .budget_bytes = budget, .ready = store_ready, .ctx = n};
+    /* The log goes only as far as the state is durable. */
+    if (n->o.disk_reserve != 0) so.flush_bytes = node_disk_flush_bytes(n->o.env, data_dir);
+    if (n->o.log_bytes_max != 0 && n->o.log_bytes_max / 4 < FLUSH_BYTES)
+        so.flush_bytes = n->o.log_bytes_max / 4;
+    struct store_at at;
+    rc = store_open(&so, &n->store, &at);
+    if (rc != 0) return rc;
+    struct state_options o = {.env = n->o.env, .store = n->store, .at = at, .watcher = &n->watcher};
+    rc = state_open(&o, &n->state);
+    n->flush.store = n->store;
+    n->flush.state = n->state;
+    n->flush.flushed = at.index;
+    return rc;
+}
+
+static int open_store(void *ctx)
+{
+    struct node *n = ctx;
+    char log_dir[1100], data_dir[1100];
+    int rc = store_dirs(n, log_dir, data_dir, sizeof log_dir);
+    if (rc != 0) return rc;
+    rc = open_state(n, data_dir);
+    n->life.state_damaged = rc == E_CORRUPT || rc == E_IO;
+    if (rc == 0) rc = open_group(n, log_dir);
+    /* Our log under somebody else's identity: a folder that isn't ours would have other names. */
+    if (rc == E_FOREIGN) rc = E_CORRUPT;
+    if (rc == 0) rc = count_boot(n);
+    return rc;
+}
+static void close_store(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->group != NULL) group_close(n->group);
+    if (n->state != NULL) state_close(n->state);
+    if (n->store != NULL) store_close(n->store);
+    node_catchup_free(n->catchup);
+    n->group = NULL;
+    n->state = NULL;
+    n->store = NULL;
+    n->catchup = NULL;
+}
+
+static int open_jetstream(struct node *n)
+{
+    n->life = (struct node_life){.env = n->o.env,
+                                 .clustered = n->o.clustered,
+                                 .peers = n->o.clustered && n->o.route_count != 0,
+                                 .restart = n->o.restart,
+                                 .ctx = n->o.ctx};
+    struct node_life_store store = {.open = open_store, .close = close_store, .ctx = n};
+    return node_life_open(&n->life, n->o.store_dir, &store);
+}
+
+static void watch_digests(struct node *n)
+{
+    if (n->cluster == NULL || n->life.refilling) return;
+    struct digest_watch_options o = {.cluster = n->cluster,
+                                     .group = n->group,
+                                     .self = n->self,
+                                     .members = node_members,
+                                     .differs = differs,
+                                     .ctx = n};
+    n->digests = digest_watch_new(&o);
+}
+
+static void open_watches(struct node *n)
+{
+    if (n->group == NULL) return;
+    n->levels = (struct level_watch){
+        .cluster = n->cluster, .group = n->group, .state = n->state, .self = n->self};
+    level_watch_applied(&n->levels);
+    watch_digests(n);
+    if (n->cluster == NULL) return;
+    struct repair_options o = {.env = n->o.env, .cluster = n->cluster, .store = n->store};
+    n->repair = repair_new(&o);
+}
+
+static int open_broker(struct node *n)
+{
+    struct broker_parts parts = {
+        .group = n->group, .state = n->state, .cluster = n->cluster, .self = n->self};
+    int rc = broker_open(&n->o.broker, &parts, &n->broker);
+    if (rc != 0) return rc;
+    n->listen = (struct node_listen){.broker = n->broker,
+                                     .group = n->group,
+                                     .self = n->self,
+                                     .options = &n->o.broker,
+                                     .ready = n->o.ready,
+                                     .ctx = n->o.ctx};
+    broker_watcher(n->broker, &n->watcher);
+    n->watcher.batch = watch_batch;
+    n->watcher.result = watch_result;
+    return 0;
+}
+
+static void flush_now(void *ctx)
+{
+    struct node *n = ctx;
+    node_flush_start(&n->flush);
+}
+static void watch_disk(struct node *n)
+{
+    if (n->o.disk_reserve == 0) return;
+    struct node_disk_options o = {.env = n->o.env,
+                                  .quarantine = &n->life.quarantine,
+                                  .reserve = n->o.disk_reserve,
+                                  .cluster = n->cluster,
+                                  .group = n->group,
+                                  .store = n->store,
+                                  .broker = n->broker,
+                                  .self = n->self,
+                                  .flush = flush_now,
+                                  .ctx = n};
+    n->disk = node_disk_new(&o);
+}
+
+/* Everything is read once in about a day, from now on. Not what is about to be replaced. */
+static void start_scrub(struct node *n)
+{
+    if (n->life.refilling) return;
+    uint64_t store = (uint64_t)n->o.scrub_rate, log = store;
+    if (n->o.scrub_rate < 0) {
+        store = store_stats(n->store).disk_bytes / NODE_SCRUB_S;
+        log = group_log_bytes(n->group) / NODE_SCRUB_S;
+        if (store < NODE_SCRUB_MIN) store = NODE_SCRUB_MIN;
+        if (log < NODE_SCRUB_MIN) log = NODE_SCRUB_MIN;
+    }
+    scrub_start(n->store, store);
+    group_scrub(n->group, log);
+}
+
+/* It never ran: nothing is in flight. What needs turns of the loop to close (links, listeners) ends
+ * with the process. */
+static void node_abandon(struct node *n)
+{
+    if (n->broker != NULL || n->cluster != NULL) return;
+    quarantine_unguard();
+    close_store(n);
+    free(n);
+}
+
+int node_open(const struct node_options *o, struct node **out)
+{
+    struct node *n = check_alloc(sizeof *n);
+    n->o = *o;
+    n->o.broker.env = o->env;
+    n->o.broker.net = o->net;
+    if (n->o.broker.server_name == NULL) n->o.broker.server_name = n->o.broker.server_id;
+    env_timer_init(o->env, &n->idle_flush, idle_flush);
+    n->watcher.origin_ctx = n;
+    n->flush =
+        (struct node_flush){.durable = flush_durable, .checkpoint = flush_checkpoint, .ctx = n};
+    uint64_t incarnation = 0, boots = 0;
+    bool replicates = o->broker.jetstream;
+    if (replicates && o->clustered) replicates = !node_life_removed(o->env, o->store_dir);
+    int rc = replicates ? open_jetstream(n) : 0;
+    if (rc == 0 && n->group != NULL) {
+        incarnation = group_facts(n->group)->incarnation;
+        boots = group_facts(n->group)->boots;
+    } else if (rc == 0) {
+        incarnation = boots = boots_new_incarnation(o->env);
+        n->self = boots_node_id(incarnation);
+    }
+    if (rc == 0) rc = node_peers_open(n, incarnation, boots);
+    if (rc == 0) open_watches(n);
+    if (rc == 0) rc = open_broker(n);
+    if (rc == 0 && n->group != NULL) rc = node_peers_start_group(n);
+    if (rc != 0) {
+        node_abandon(n);
+        return rc;
+    }
+    if (n->group != NULL) {
+        env_timer_start(&n->idle_flush, NODE_IDLE_FLUSH_NS);
+        start_scrub(n);
+        watch_disk(n);
+    }
+    node_listen_start(&n->listen, o->clustered);
+    *out = n;
+    return 0;
+}
+
+void node_guard(struct node *n)
+{
+    quarantine_guard(&n->life.quarantine);
+}
+struct broker *node_broker(struct node *n)
+{
+    return n->broker;
+}
+struct broker_options *node_broker_options(struct node *n)
+{
+    return &n->o.broker;
+}
+int node_cluster_port(const struct node *n)
+{
+    return n->cluster == NULL ? 0 : cluster_port(n->cluster);
+}
+
+/* ---- stop ---- */
+
+static void stop_cluster_done(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->state != NULL) state_close(n->state);
+    if (n->store != NULL) store_close(n->store);
+    node_life_close(&n->life);
+    quarantine_unguard();
+    node_catchup_free(n->catchup);
+    void (*stopped)(void *) = n->stopped;
+    void *stopped_ctx = n->stopped_ctx;
+    free(n);
+    stopped(stopped_ctx);
+}
+static void stop_flushed(void *ctx, struct store_at at)
+{
+    struct node *n = ctx;
+    (void)at;
+    repair_free(n->repair);
+    digest_watch_free(n->digests);
+    n->digests = NULL;
+    if (n->group != NULL) group_close(n->group);
+    n->group = NULL;
+    node_catchup_stop(n->catchup);
+    if (n->cluster != NULL) {
+        cluster_close(n->cluster, stop_cluster_done, n);
+        return;
+    }
+    stop_cluster_done(n);
+}
+static void stop_broker_done(void *ctx)
+{
+    struct node *n = ctx;
+    n->broker = NULL; /* freed; the group still tells of leaders until it is closed */
+    if (n->o.closing != NULL) n->o.closing(n->o.ctx);
+    if (n->state != NULL && node_flush_last(&n->flush, stop_flushed, n)) return;
+    stop_flushed(n, (struct store_at){0});
+}
+static void stop_handed_over(void *ctx)
+{
+    struct node *n = ctx;
+    broker_close(n->broker, stop_broker_done, n);
+}
+
+void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
+{
+    CHECK(!n->stopping);
+    n->stopping = true;
+    n->life.unfit = NULL; /* it is noticed again */
+    n->stopped = done;
+    n->stopped_ctx = ctx;
+    env_timer_stop(&n->idle_flush);
+    node_listen_stop(&n->listen);
+    node_disk_free(n->disk);
+    n->disk = NULL;
+    if (n->group != NULL && n->o.clustered) {
+        group_handover(n->group, 0, stop_handed_over, n);
+        return;
+    }
+    stop_handed_over(n);
+}

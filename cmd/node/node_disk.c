@@ -1,0 +1,116 @@
+#include "cmd/node/node_disk.h"
+
+#include <stdlib.h>
+
+#include "store/base/limits.h"
+
+#define FLUSH_SHARE 32 /* of the disk */
+#define FLUSH_NS (5 * NS_PER_S) /* so long apply may wait for a store that is only busy */
+
+struct node_disk {
+    struct node_disk_options o;
+    struct disk_watch *watch;
+};
+
+static uint64_t unwritten(void *ctx)
+{
+    struct node_disk *d = ctx;
+    return store_unwritten(d->o.store) + 2 * propose_outstanding(d->o.group); /* log and store */
+}
+
+/* Nobody waits for the store's writes until its memory is full; then apply does. */
+static uint64_t writing(void *ctx)
+{
+    struct node_disk *d = ctx;
+    uint64_t log = group_log_writing_ns(d->o.group), apply = group_apply_waiting_ns(d->o.group);
+    return apply > log + FLUSH_NS ? apply - FLUSH_NS : log;
+}
+
+static bool log_is_full(void *ctx)
+{
+    struct node_disk *d = ctx;
+    return group_log_full(d->o.group);
+}
+
+static bool follows(void *ctx)
+{
+    struct node_disk *d = ctx;
+    node_id leader = group_leader(d->o.group);
+    return leader != 0 && leader != d->o.self;
+}
+
+static void pause_log(void *ctx, bool paused)
+{
+    struct node_disk *d = ctx;
+    propose_pause(d->o.group, paused);
+}
+
+static size_t members(void *ctx, struct group_member *out, size_t max)
+{
+    struct node_disk *d = ctx;
+    return group_members(d->o.group, out, max);
+}
+
+static void full(void *ctx, bool now)
+{
+    struct node_disk *d = ctx;
+    broker_disk_full(d->o.broker, now);
+}
+
+/* What is deleted gives its room back with a flush. */
+static void low(void *ctx)
+{
+    struct node_disk *d = ctx;
+    quarantine_trim(d->o.quarantine);
+    d->o.flush(d->o.ctx);
+}
+
+/* Not group_leads: who is elected while its store hangs never gets that far. */
+static void apart(void *ctx, bool now)
+{
+    struct node_disk *d = ctx;
+    broker_apart(d->o.broker, now);
+    if (now && group_leader(d->o.group) == d->o.self) group_handover(d->o.group, 0, NULL, NULL);
+}
+
+struct node_disk *node_disk_new(const struct node_disk_options *o)
+{
+    struct node_disk *d = check_alloc(sizeof *d);
+    d->o = *o;
+    struct disk_watch_options w = {.env = o->env,
+                                   .dir = o->quarantine->dir,
+                                   .reserve = o->reserve,
+                                   .cluster = o->cluster,
+                                   .self = o->self,
+                                   .members = members,
+                                   .unwritten = unwritten,
+                                   .writing = writing,
+                                   .log_full = log_is_full,
+                                   .follows = follows,
+                                   .pause = pause_log,
+                                   .full = full,
+                                   .low = low,
+                                   .apart = apart,
+                                   .ctx = d};
+    d->watch = disk_watch_new(&w);
+    return d;
+}
+
+void node_disk_log_durable(struct node_disk *d)
+{
+    if (d != NULL) disk_watch_written(d->watch);
+}
+
+void node_disk_free(struct node_disk *d)
+{
+    if (d == NULL) return;
+    disk_watch_free(d->watch);
+    free(d);
+}
+
+uint64_t node_disk_flush_bytes(struct env *env, const char *dir)
+{
+    uint64_t total = 0, left = 0;
+    int rc = env->ops->disk_space(env, dir, &total, &left);
+    return rc != 0 || total / FLUSH_SHARE >= MIB(128) ? 0 : total / FLUSH_SHARE;
+}

@@ -1,0 +1,157 @@
+/* node_peers.c - a node among others: its links, and how its group gets its first configuration. */
+#include <stdio.h>
+
+#include "cmd/node/node_impl.h"
+#include "store/base/err.h"
+#include "store/base/limits.h"
+#include "store/base/logger.h"
+#include "store/state/level.h"
+
+static void peer_info(void *ctx, struct cluster_peer *p)
+{
+    struct node *n = ctx;
+    (void)p;
+    if (n->broker != NULL) broker_peer_info(n->broker);
+}
+static void peer_up(void *ctx, struct cluster_peer *p)
+{
+    struct node *n = ctx;
+    (void)p;
+    if (n->broker != NULL) broker_peer_up(n->broker);
+    if (n->levels.group != NULL) level_watch_look(&n->levels);
+}
+static void peer_down(void *ctx, struct cluster_peer *p, bool dead)
+{
+    (void)dead;
+    peer_info(ctx, p);
+}
+
+static void peer_fenced(void *ctx)
+{
+    struct node *n = ctx;
+    FATAL(EXIT_FENCED, "another process, started later, runs under the name %s",
+          n->o.broker.server_name);
+}
+
+static uint32_t data_epoch(void *ctx)
+{
+    struct node *n = ctx;
+    return n->group == NULL ? 0 : group_epoch(n->group);
+}
+static void peer_left(void *ctx, node_id peer)
+{
+    struct node *n = ctx;
+    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer);
+}
+
+int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
+{
+    if (!n->o.clustered) return 0;
+    struct cluster_options co = {
+        .env = n->o.env,
+        .net = n->o.net,
+        .cluster_name = n->o.cluster_name,
+        .node_name = n->o.broker.server_name,
+        .id = n->self,
+        .incarnation = incarnation,
+        .boots = boots,
+        .level = level_build.speaks,
+        .bystander = n->group == NULL,
+        .host = n->o.cluster_host,
+        .port = n->o.cluster_port,
+        .advertise = n->o.cluster_advertise,
+        .routes = n->o.routes,
+        .route_count = n->o.route_count,
+        .user = n->o.cluster_user,
+        .password = n->o.cluster_password,
+        .tls = n->o.cluster_tls,
+        .client_urls = n->urls,
+        .on_peer_up = peer_up,
+        .on_peer_down = peer_down,
+        .on_peer_info = peer_info,
+        .on_fenced = peer_fenced,
+        .epoch = data_epoch,
+        .on_left = peer_left,
+        .ctx = n,
+    };
+    int rc = cluster_open(&co, &n->cluster);
+    if (rc != 0) {
+        LOG(ERR, "cluster port %d: %s", n->o.cluster_port, err_text(rc));
+        return rc;
+    }
+    if (n->group == NULL) return 0; /* core NATS: peers, but nothing to replicate */
+    peer_transport_init(&n->transport, n->cluster);
+    peer_transport_bind(n->cluster, n->group);
+    if (n->o.restart != NULL) node_catchup_start(n->catchup, n->group, n->store, n->cluster);
+    return 0;
+}
+
+static void bootstrap_agreed(void *ctx, const node_id *ids, const char *const *names, size_t count)
+{
+    struct node *n = ctx;
+    struct group_member members[LIMIT_VOTERS] = {0};
+    CHECK(count <= LIMIT_VOTERS);
+    for (size_t i = 0; i < count; i++) {
+        members[i].id = ids[i];
+        members[i].voter = true;
+        snprintf(members[i].name, sizeof members[i].name, "%s", names[i]);
+    }
+    if (group_bootstrap(n->group, n->self, members, count) != 0 ||
+        group_start(n->group, n->self) != 0)
+        FATAL(EXIT_DISK, "the first configuration can't be written");
+}
+
+/* A cluster exists and our disk is empty: what this node may have promised before is forgotten, so
+ * it may not vote under its old id. It has another one, without a configuration and so without a
+ * vote, until their leader adds it (raft/membership.h). */
+static void bootstrap_joining(void *ctx, const struct cluster_peer *member)
+{
+    struct node *n = ctx;
+    (void)member;
+    node_life_joining(&n->life);
+    n->listen.others = true;
+    if (group_start(n->group, n->self) != 0) FATAL(EXIT_DISK, "the log can't be started");
+}
+
+size_t node_members(void *ctx, struct group_member *out, size_t max)
+{
+    struct node *n = ctx;
+    return n->group == NULL ? 0 : group_members(n->group, out, max);
+}
+/* A group that runs can't be given a first configuration. */
+static void bootstrap_again(void *ctx)
+{
+    struct node *n = ctx;
+    if (n->o.restart != NULL) n->o.restart(n->o.ctx);
+}
+
+static void form_cluster(struct node *n, bool empty)
+{
+    struct group_member first[LIMIT_VOTERS];
+    struct cluster_bootstrap_options bo = {.cluster = n->cluster,
+                                           .empty = empty,
+                                           .emptied = n->life.emptied,
+                                           .joined = empty && n->life.boots.members > 1,
+                                           .agreed = bootstrap_agreed,
+                                           .joining = bootstrap_joining,
+                                           .members = node_members,
+                                           .again = bootstrap_again,
+                                           .ctx = n};
+    bo.first_count = group_first_members(n->group, first, LIMIT_VOTERS);
+    for (size_t i = 0; i < bo.first_count; i++) {
+        bo.first_ids[i] = first[i].id;
+        bo.first_names[i] = first[i].name;
+    }
+    cluster_bootstrap(&bo);
+}
+
+/* The first configuration exists: run, and tell who missed it; else agree with the empty ones. */
+int node_peers_start_group(struct node *n)
+{
+    bool empty = group_is_empty(n->group);
+    if (n->o.clustered) form_cluster(n, empty);
+    if (!empty) return group_start(n->group, n->self);
+    const char *name = n->o.broker.server_name;
+    if (!n->o.clustered) bootstrap_agreed(n, &n->self, &name, 1);
+    return 0;
+}

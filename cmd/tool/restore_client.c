@@ -1,0 +1,149 @@
+#include "cmd/tool/restore_client.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "broker/js/s2_frames.h"
+#include "store/base/err.h"
+#include "store/base/json_in.h"
+#include "store/base/units.h"
+#include "store/state/backup.h"
+
+#define CHUNK_BYTES KIB(256)
+#define FRAMES_BYTES 64 /* what s2_frames adds to a chunk, at most */
+#define CHUNKS_OUT 8    /* not answered yet */
+#define LATEST_NS NS_PER_S /* a chunk goes as it is then: who sends none for 5 s has given up */
+#define CHUNKS_SID 3
+
+struct restore_answer {
+    struct text deliver_subject, error;
+};
+static const struct json_in_field answer_rows[] = {
+    {"deliver_subject", JSON_IN_TEXT, offsetof(struct restore_answer, deliver_subject), 0, NULL},
+    {"error", JSON_IN_RAW, offsetof(struct restore_answer, error), 0, NULL},
+};
+static const struct json_in_table answer_table = {"restore", answer_rows, ARRAY_COUNT(answer_rows),
+                                                  sizeof(struct restore_answer), JSON_IN_NO_HAS};
+
+static uint64_t now_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+int restore_client_begin(struct restore_client *r,
+                         struct tool_client *to,
+                         const char *stream,
+                         struct text config)
+{
+    char subject[512], reply[128];
+    struct restore_answer a = {0};
+    struct writer w;
+    *r = (struct restore_client){.to = to, .sent_ns = now_ns()};
+    writer_init(&r->out, CHUNK_BYTES * 2);
+    writer_init(&r->framed, CHUNK_BYTES + FRAMES_BYTES);
+    backup_put_head(&r->out);
+    writer_init(&w, config.bytes + 16);
+    writer_put(&w, "{\"config\":", 10);
+    writer_put(&w, config.at, config.bytes);
+    writer_u8(&w, '}');
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.RESTORE.%s", stream);
+    int rc = tool_client_ask(to, &r->answers, subject, writer_all(&w), &answer_table, &a);
+    writer_free(&w);
+    if (rc == 0 && a.error.bytes != 0) {
+        snprintf(to->error, sizeof to->error, "refused: %.*s", (int)a.error.bytes, a.error.at);
+        rc = E_DENIED;
+    }
+    r->chunks = a.deliver_subject;
+    snprintf(reply, sizeof reply, "%s.chunk.*", to->inbox);
+    tool_client_subscribe(to, reply, CHUNKS_SID);
+    return rc;
+}
+
+/* One answer; it's an error, or nothing until the last. */
+static int restore_answered(struct restore_client *r)
+{
+    struct tool_client *to = r->to;
+    struct tool_message m;
+    struct restore_answer a = {0};
+    struct json_in_result result;
+    do {
+        int rc = tool_client_next(to, TOOL_CLIENT_WAIT_MS, &m);
+        if (rc != 0) return rc;
+    } while (m.sid != CHUNKS_SID);
+    r->unanswered--;
+    if (m.status == 503) {
+        snprintf(to->error, sizeof to->error, "the restore is gone");
+        return E_DENIED;
+    }
+    if (m.body.bytes == 0) return 0;
+    int rc = json_in_decode(&r->answers, m.body, &answer_table, &a, &result);
+    if (rc == 0 && a.error.bytes == 0) return 0;
+    snprintf(to->error, sizeof to->error, "%.*s", (int)m.body.bytes, m.body.at);
+    return E_DENIED;
+}
+
+/* At most so many are left unanswered. */
+static int restore_await(struct restore_client *r, unsigned most)
+{
+    int rc = 0;
+    while (rc == 0 && r->unanswered > most)
+        rc = restore_answered(r);
+    return rc;
+}
+
+/* Framed as backups are; an empty one ends the restore and is empty. */
+static int restore_chunk(struct restore_client *r, const uint8_t *at, size_t bytes)
+{
+    char reply[128];
+    r->framed.bytes = 0;
+    if (!r->begun) s2_frames_begin(&r->framed);
+    r->begun = true;
+    s2_frames_put(&r->framed, at, bytes);
+    snprintf(reply, sizeof reply, "%s.chunk.x", r->to->inbox);
+    int rc = tool_client_publish(r->to, r->chunks, text_of(reply), writer_all(&r->framed));
+    r->unanswered++;
+    r->sent_ns = now_ns();
+    return rc == 0 ? restore_await(r, CHUNKS_OUT - 1) : rc;
+}
+
+/* In chunks, while there are so many bytes; SIZE_MAX: a whole chunk. */
+static int restore_send(struct restore_client *r, size_t least)
+{
+    size_t most = r->to->max_payload - FRAMES_BYTES, at = 0;
+    size_t chunk = most < CHUNK_BYTES ? most : CHUNK_BYTES;
+    int rc = 0;
+    if (least > chunk) least = chunk;
+    while (rc == 0 && r->out.bytes - at >= least) {
+        size_t bytes = r->out.bytes - at < chunk ? r->out.bytes - at : chunk;
+        rc = restore_chunk(r, r->out.base + at, bytes);
+        at += bytes;
+    }
+    r->out.bytes -= at;
+    memmove(r->out.base, r->out.base + at, r->out.bytes);
+    return rc;
+}
+
+int restore_client_flush(struct restore_client *r)
+{
+    if (now_ns() - r->sent_ns < LATEST_NS) return restore_send(r, SIZE_MAX);
+    int rc = restore_send(r, 1);
+    return rc == 0 ? restore_await(r, 0) : rc; /* or it would wait here for others */
+}
+
+int restore_client_end(struct restore_client *r)
+{
+    int rc = restore_send(r, 1);
+    if (rc == 0) rc = restore_await(r, 0);
+    if (rc == 0) rc = restore_chunk(r, NULL, 0);
+    return rc == 0 ? restore_await(r, 0) : rc;
+}
+
+void restore_client_free(struct restore_client *r)
+{
+    writer_free(&r->out);
+    writer_free(&r->framed);
+    arena_free(&r->answers);
+}

@@ -1,0 +1,460 @@
+/* tool_client.c - see tool_client.h. */
+#include "cmd/tool/tool_client.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "store/base/err.h"
+#include "store/base/json_out.h"
+#include "store/base/limits.h"
+#include "store/base/units.h"
+
+#define OUT_BYTES KIB(64)  /* gathered before they go out */
+#define READ_BYTES KIB(64) /* at most, at once */
+#define LINE_BYTES_MAX KIB(64)
+#define ARGS_MAX 5
+
+static int client_fail(struct tool_client *c, int rc, const char *what, const char *detail)
+{
+    snprintf(c->error, sizeof c->error, "%s: %s%s%.300s", c->host, what, *detail == 0 ? "" : ": ",
+             detail);
+    return rc;
+}
+
+static int64_t now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+/* ---- bytes ---- */
+
+static int client_flush(struct tool_client *c)
+{
+    for (size_t at = 0; at < c->out.bytes;) {
+        ssize_t n = send(c->fd, c->out.base + at, c->out.bytes - at, MSG_NOSIGNAL);
+        if (n < 0 && errno == EINTR) continue;
+        if (n < 0) return client_fail(c, E_NET, "can't send", strerror(errno));
+        at += (size_t)n;
+    }
+    c->out.bytes = 0;
+    return 0;
+}
+
+/* What was handed out is dropped; more is read. */
+static int client_read(struct tool_client *c, int64_t until_ms)
+{
+    int rc = client_flush(c);
+    if (rc != 0) return rc;
+    if (c->taken != 0) {
+        c->in.bytes -= c->taken;
+        memmove(c->in.base, c->in.base + c->taken, c->in.bytes);
+        c->taken = 0;
+    }
+    int64_t left = until_ms - now_ms();
+    struct pollfd p = {.fd = c->fd, .events = POLLIN};
+    int ready = poll(&p, 1, left < 0 ? 0 : (int)left);
+    if (ready < 0 && errno == EINTR) return 0;
+    if (ready == 0) return client_fail(c, E_BUSY, "no answer in time", "");
+    uint8_t *room = writer_room(&c->in, READ_BYTES);
+    ssize_t n = recv(c->fd, room, READ_BYTES, 0);
+    c->in.bytes -= READ_BYTES - (n > 0 ? (size_t)n : 0);
+    if (n > 0) return 0;
+    return client_fail(c, E_NET, "connection closed", n < 0 ? strerror(errno) : "");
+}
+
+static struct text client_rest(const struct tool_client *c)
+{
+    return (struct text){.at = (const char *)c->in.base + c->taken,
+                         .bytes = c->in.bytes - c->taken};
+}
+
+/* A line without its end; false: not all there. Nothing is taken yet. */
+static bool client_line(const struct tool_client *c, struct text *line)
+{
+    struct text rest = client_rest(c);
+    const char *end = memmem(rest.at, rest.bytes, "\r\n", 2);
+    if (end == NULL) return false;
+    *line = (struct text){.at = rest.at, .bytes = (size_t)(end - rest.at)};
+    return true;
+}
+
+/* ---- operations of the server ---- */
+
+static size_t split(struct text line, struct text *args, size_t max)
+{
+    size_t count = 0;
+    for (size_t at = 0; at < line.bytes;) {
+        size_t from = at;
+        while (at < line.bytes && line.at[at] != ' ')
+            at++;
+        if (at > from && count < max)
+            args[count++] = (struct text){.at = line.at + from, .bytes = at - from};
+        at++;
+    }
+    return count;
+}
+
+static bool number(struct text t, uint64_t *out)
+{
+    *out = 0;
+    for (size_t i = 0; i < t.bytes; i++) {
+        if (t.at[i] < '0' || t.at[i] > '9' || *out > UINT64_MAX / 16) return false;
+        *out = *out * 10 + (uint64_t)(t.at[i] - '0');
+    }
+    return t.bytes != 0;
+}
+
+static int header_status(struct text header)
+{
+    uint64_t status;
+    if (header.bytes < 12 || memcmp(header.at, "NATS/1.0 ", 9) != 0) return 0;
+    return number((struct text){.at = header.at + 9, .bytes = 3}, &status) ? (int)status : 0;
+}
+
+/* MSG subject sid [reply] bytes; HMSG subject sid [reply] header bytes. E_AGAIN: not all there. */
+static int
+take_message(struct tool_client *c, struct text line, bool headed, struct tool_message *m)
+{
+    struct text args[ARGS_MAX];
+    uint64_t header = 0, total = 0;
+    size_t head = headed ? 5 : 4, fixed = headed ? 4 : 3;
+    struct text words = {.at = line.at + head, .bytes = line.bytes - head};
+    size_t count = split(words, args, ARGS_MAX), numbers = headed ? 2 : 1;
+    if (count < fixed || count > fixed + 1) return E_MALFORMED;
+    *m = (struct tool_message){.subject = args[0]};
+    bool good = number(args[1], &m->sid) && number(args[count - 1], &total);
+    if (headed) good = good && number(args[count - numbers], &header);
+    if (!good || header > total || total > LIMIT_PAYLOAD_BYTES + LIMIT_HEADER_BYTES)
+        return E_MALFORMED;
+    if (count > fixed) m->reply = args[2];
+    struct text rest = client_rest(c);
+    size_t at = line.bytes + 2;
+    if (rest.bytes < at + total + 2) return E_AGAIN;
+    m->header = (struct text){.at = rest.at + at, .bytes = header};
+    m->body = (struct text){.at = rest.at + at + header, .bytes = total - header};
+    if (m->body.bytes == 0) m->status = header_status(m->header);
+    c->taken += at + total + 2;
+    return 0;
+}
+
+static bool begins(struct text line, const char *word)
+{
+    size_t bytes = strlen(word);
+    return line.bytes >= bytes && memcmp(line.at, word, bytes) == 0;
+}
+
+/* 0: a message; E_AGAIN: none is whole. */
+static int client_take(struct tool_client *c, struct tool_message *m)
+{
+    struct text line;
+    while (client_line(c, &line)) {
+        bool headed = begins(line, "HMSG ");
+        if (headed || begins(line, "MSG ")) {
+            int rc = take_message(c, line, headed, m);
+            return rc == E_MALFORMED ? client_fail(c, rc, "not NATS", "") : rc;
+        }
+        if (begins(line, "-ERR")) {
+            char text[256];
+            snprintf(text, sizeof text, "%.*s", (int)(line.bytes < 200 ? line.bytes : 200),
+                     line.at);
+            return client_fail(c, E_DENIED, "refused", text);
+        }
+        if (begins(line, "PING")) writer_put(&c->out, "PONG\r\n", 6);
+        c->taken += line.bytes + 2;
+    }
+    if (client_rest(c).bytes > LINE_BYTES_MAX && !begins(client_rest(c), "MSG ") &&
+        !begins(client_rest(c), "HMSG "))
+        return client_fail(c, E_MALFORMED, "not NATS", "a line without end");
+    return E_AGAIN;
+}
+
+int tool_client_next(struct tool_client *c, int wait_ms, struct tool_message *m)
+{
+    int64_t until = now_ms() + wait_ms;
+    for (;;) {
+        int rc = client_take(c, m);
+        if (rc == E_AGAIN)
+            rc = client_read(c, until);
+        else
+            return rc;
+        if (rc != 0) return rc;
+    }
+}
+
+/* ---- operations of ours ---- */
+
+void tool_client_subscribe(struct tool_client *c, const char *subject, uint64_t sid)
+{
+    char line[512];
+    int n = snprintf(line, sizeof line, "SUB %s %llu\r\n", subject, (unsigned long long)sid);
+    CHECK(n > 0 && (size_t)n < sizeof line);
+    writer_put(&c->out, line, (size_t)n);
+}
+
+void tool_client_unsubscribe(struct tool_client *c, uint64_t sid)
+{
+    char line[64];
+    int n = snprintf(line, sizeof line, "UNSUB %llu\r\n", (unsigned long long)sid);
+    writer_put(&c->out, line, (size_t)n);
+}
+
+int tool_client_publish(struct tool_client *c,
+                        struct text subject,
+                        struct text reply,
+                        struct text body)
+{
+    char bytes[32];
+    int n = snprintf(bytes, sizeof bytes, " %zu\r\n", body.bytes);
+    writer_put(&c->out, "PUB ", 4);
+    writer_put(&c->out, subject.at, subject.bytes);
+    if (reply.bytes != 0) writer_put(&c->out, " ", 1);
+    writer_put(&c->out, reply.at, reply.bytes);
+    writer_put(&c->out, bytes, (size_t)n);
+    writer_put(&c->out, body.at, body.bytes);
+    writer_put(&c->out, "\r\n", 2);
+    return c->out.bytes < OUT_BYTES ? 0 : client_flush(c);
+}
+
+int tool_client_request(struct tool_client *c,
+                        const char *subject,
+                        struct text body,
+                        struct text *answer)
+{
+    char reply[128];
+    struct tool_message m;
+    snprintf(reply, sizeof reply, "%s.%llu", c->inbox, (unsigned long long)++c->last_request);
+    int rc = tool_client_publish(c, text_of(subject), text_of(reply), body);
+    while (rc == 0) {
+        rc = tool_client_next(c, TOOL_CLIENT_WAIT_MS, &m);
+        if (rc != 0) break;
+        if (m.sid != TOOL_CLIENT_ANSWERS)
+            return client_fail(c, E_AGAIN, "a message instead of an answer", "");
+        if (!text_equal(m.subject, text_of(reply))) continue; /* late, of a request given up */
+        if (m.status == 503)
+            return client_fail(c, E_NOTFOUND, "JetStream isn't enabled here", subject);
+        *answer = m.body;
+        return 0;
+    }
+    return rc;
+}
+
+int tool_client_ask(struct tool_client *c,
+                    struct arena *a,
+                    const char *subject,
+                    struct text body,
+                    const struct json_in_table *table,
+                    void *out)
+{
+    struct text answer;
+    struct json_in_result result = {0};
+    int rc = tool_client_request(c, subject, body, &answer);
+    if (rc != 0) return rc;
+    rc = json_in_decode(a, arena_text(a, answer), table, out, &result);
+    if (rc != 0) snprintf(c->error, sizeof c->error, "%.200s: %.280s", subject, result.error);
+    return rc;
+}
+
+struct text tool_client_header(const struct tool_message *m, const char *key)
+{
+    struct text none = {0}, t = m->header;
+    size_t bytes = strlen(key);
+    for (const char *at = t.at, *end = t.at + t.bytes; t.bytes != 0 && at < end;) {
+        const char *stop = memmem(at, (size_t)(end - at), "\r\n", 2);
+        if (stop == NULL) return none;
+        if ((size_t)(stop - at) > bytes && at[bytes] == ':' && memcmp(at, key, bytes) == 0) {
+            at += bytes + 1;
+            while (at < stop && *at == ' ')
+                at++;
+            return (struct text){.at = at, .bytes = (size_t)(stop - at)};
+        }
+        at = stop + 2;
+    }
+    return none;
+}
+
+/* ---- connecting ---- */
+
+struct url {
+    char user[256], password[256], host[256], port[16];
+};
+
+/* %40 in a password is an @. */
+static bool url_part(char *out, size_t max, const char *from, size_t bytes)
+{
+    if (bytes >= max) return false;
+    for (size_t at = 0; at < bytes; at++) {
+        unsigned code;
+        if (from[at] == '%' && at + 2 < bytes && sscanf(from + at + 1, "%2x", &code) == 1) {
+            *out++ = (char)code;
+            at += 2;
+        } else {
+            *out++ = from[at];
+        }
+    }
+    *out = 0;
+    return true;
+}
+
+static bool url_parse(const char *text, struct url *u)
+{
+    const char *scheme = strstr(text, "://");
+    if (scheme != NULL) {
+        if (strncmp(text, "nats://", 7) != 0) return false;
+        text = scheme + 3;
+    }
+    const char *at = strrchr(text, '@');
+    *u = (struct url){.port = "4222"};
+    if (at != NULL) {
+        const char *colon = memchr(text, ':', (size_t)(at - text));
+        const char *user_end = colon == NULL ? at : colon;
+        if (!url_part(u->user, sizeof u->user, text, (size_t)(user_end - text))) return false;
+        if (colon != NULL &&
+            !url_part(u->password, sizeof u->password, colon + 1, (size_t)(at - colon - 1)))
+            return false;
+        text = at + 1;
+    }
+    size_t end = strcspn(text, "/");
+    const char *close = text[0] == '[' ? memchr(text, ']', end) : NULL;
+    const char *port = memrchr(text, ':', end);
+    if (close != NULL && port != NULL && port < close) port = NULL;
+    size_t host = port == NULL ? end : (size_t)(port - text);
+    if (port != NULL && !url_part(u->port, sizeof u->port, port + 1, end - host - 1)) return false;
+    if (close != NULL)
+        return url_part(u->host, sizeof u->host, text + 1, (size_t)(close - text) - 1);
+    return host != 0 && url_part(u->host, sizeof u->host, text, host);
+}
+
+static int client_dial(struct tool_client *c, const struct url *u)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    int rc = getaddrinfo(u->host, u->port, &hints, &found), last = 0;
+    if (rc != 0) return client_fail(c, E_NET, "unknown", gai_strerror(rc));
+    for (const struct addrinfo *a = found; a != NULL && c->fd < 0; a = a->ai_next) {
+        c->fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
+        if (c->fd < 0 || connect(c->fd, a->ai_addr, a->ai_addrlen) == 0) continue;
+        last = errno;
+        close(c->fd);
+        c->fd = -1;
+    }
+    freeaddrinfo(found);
+    return c->fd < 0 ? client_fail(c, E_NET, "can't connect", strerror(last)) : 0;
+}
+
+struct info {
+    uint64_t max_payload;
+    bool tls_required;
+};
+static const struct json_in_field info_fields[] = {
+    {"max_payload", JSON_IN_U64, offsetof(struct info, max_payload), 0, NULL},
+    {"tls_required", JSON_IN_BOOL, offsetof(struct info, tls_required), 0, NULL},
+};
+static const struct json_in_table info_table = {"info", info_fields, ARRAY_COUNT(info_fields),
+                                                sizeof(struct info), JSON_IN_NO_HAS};
+
+static int client_info(struct tool_client *c)
+{
+    struct text line;
+    struct arena a = {0};
+    struct info info = {.max_payload = MIB(1)};
+    struct json_in_result result;
+    int rc = 0;
+    for (int64_t until = now_ms() + TOOL_CLIENT_WAIT_MS; rc == 0 && !client_line(c, &line);)
+        rc = client_read(c, until);
+    if (rc != 0) return rc;
+    if (!begins(line, "INFO ")) return client_fail(c, E_MALFORMED, "not NATS", "");
+    struct text json = {.at = line.at + 5, .bytes = line.bytes - 5};
+    if (json_in_decode(&a, json, &info_table, &info, &result) != 0)
+        rc = client_fail(c, E_MALFORMED, "not NATS", "INFO");
+    else if (info.tls_required)
+        rc = client_fail(c, E_DENIED, "wants TLS", "use a listener without it");
+    c->max_payload = info.max_payload;
+    c->taken += line.bytes + 2;
+    arena_free(&a);
+    return rc;
+}
+
+static void client_connect(struct tool_client *c, const struct url *u)
+{
+    struct json_out j;
+    writer_put(&c->out, "CONNECT ", 8);
+    json_out_init(&j, &c->out, false);
+    json_out_object(&j, NULL);
+    json_out_bool(&j, "verbose", false);
+    json_out_bool(&j, "pedantic", false);
+    json_out_string(&j, "name", "gannet import");
+    json_out_string(&j, "lang", "c");
+    json_out_string(&j, "version", "1");
+    json_out_i64(&j, "protocol", 1);
+    json_out_bool(&j, "headers", true);
+    json_out_bool(&j, "no_responders", true);
+    if (u->user[0] != 0 && u->password[0] == 0) json_out_string(&j, "auth_token", u->user);
+    if (u->password[0] != 0) {
+        json_out_string(&j, "user", u->user);
+        json_out_string(&j, "pass", u->password);
+    }
+    json_out_object_end(&j);
+    writer_put(&c->out, "\r\nPING\r\n", 8);
+}
+
+/* Until the PONG: wrong credentials are told here. */
+static int client_greet(struct tool_client *c)
+{
+    struct text line;
+    int64_t until = now_ms() + TOOL_CLIENT_WAIT_MS;
+    for (;;) {
+        if (!client_line(c, &line)) {
+            int rc = client_read(c, until);
+            if (rc != 0) return rc;
+            continue;
+        }
+        if (begins(line, "PONG")) {
+            c->taken += line.bytes + 2;
+            return 0;
+        }
+        struct tool_message m;
+        if (begins(line, "-ERR")) return client_take(c, &m);
+        c->taken += line.bytes + 2;
+    }
+}
+
+int tool_client_open(struct tool_client *c, const char *url)
+{
+    struct url u;
+    uint64_t id = 0;
+    char subject[80];
+    *c = (struct tool_client){.fd = -1};
+    writer_init(&c->in, READ_BYTES);
+    writer_init(&c->out, OUT_BYTES);
+    if (!url_parse(url, &u))
+        return client_fail(c, E_INVAL, "not nats://[user:password@]host:port", "");
+    snprintf(c->host, sizeof c->host, "%.200s:%.15s", u.host, u.port);
+    if (getrandom(&id, sizeof id, 0) != sizeof id) return client_fail(c, E_IO, "no random", "");
+    snprintf(c->inbox, sizeof c->inbox, "_INBOX.%016llx", (unsigned long long)id);
+    int rc = client_dial(c, &u);
+    if (rc == 0) rc = client_info(c);
+    if (rc != 0) return rc;
+    client_connect(c, &u);
+    rc = client_greet(c);
+    snprintf(subject, sizeof subject, "%s.*", c->inbox);
+    tool_client_subscribe(c, subject, TOOL_CLIENT_ANSWERS);
+    return rc;
+}
+
+void tool_client_close(struct tool_client *c)
+{
+    if (c->fd >= 0) close(c->fd);
+    writer_free(&c->in);
+    writer_free(&c->out);
+    c->fd = -1;
+}

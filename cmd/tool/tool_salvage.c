@@ -1,0 +1,280 @@
+/* tool_salvage.c - a node has its data twice: as state, flushed as of one entry, and in its log.
+ *
+ *   state good, log damaged    a new log begins behind the state: entries that were not flushed yet
+ *                              (at most some 128 MiB of the newest) are lost. Not while others have
+ *                              copies: this node would be a cluster beside theirs
+ *   state damaged, log whole   when the log still has its first entry, all of it is replayed into a
+ *                              new state: nothing is lost
+ *   else                       nothing can be done here; nothing is changed
+ *
+ *   both good, and most of     on demand this node alone is the cluster from now on, with all that its
+ *   the cluster lost for good  state and log have; what only the others had is lost
+ *
+ * Blocks of messages that are damaged in a good state stay where they are: they are refused to who
+ * asks for them, and all others are served. But the node ends when one of them is to be removed, for
+ * its age or by a client, and again at each start: so on demand they are given up. */
+#include "cmd/tool/tool_salvage.h"
+
+#include <grp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "cmd/boots.h"
+#include "cmd/quarantine.h"
+#include "raft/log.h"
+#include "raft/members.h"
+#include "raft/salvage.h"
+#include "store/base/err.h"
+#include "store/base/limits.h"
+#include "store/state/state.h"
+#include "store/store.h"
+
+struct salvage_job {
+    struct env *env;
+    struct quarantine quarantine;
+    char log_dir[1100], data_dir[1100];
+    const char *name;
+    int store_rc, log_rc;
+    struct store_at at;
+    log_index first, last;
+    log_term term; /* of the last */
+    node_id self;
+    size_t members; /* of the cluster, as the log knows */
+    uint32_t holders; /* of copies, as was written beside the log */
+    bool alone;     /* most of the cluster is lost: it was said so */
+    bool forgo;     /* what can't be read may go */
+};
+
+static uint64_t identity(void)
+{
+    return XXH3_64bits("gannet", 6);
+}
+
+static void look_at_store(struct salvage_job *j)
+{
+    struct kv *kv = NULL;
+    struct store *store = NULL;
+    j->store_rc = kv_rocks_open(j->env, j->data_dir, MIB(16), &kv);
+    if (j->store_rc != 0) return;
+    struct store_options o = {.env = j->env, .kv = kv, .budget_bytes = MIB(16)};
+    j->store_rc = store_open(&o, &store, &j->at);
+    if (j->store_rc == 0) store_close(store);
+}
+
+static void look_at_log(struct salvage_job *j)
+{
+    struct log *log = NULL;
+    struct log_options o = {.env = j->env, .dir = j->log_dir, .identity = identity()};
+    j->log_rc = log_open(&o, &log);
+    if (j->log_rc != 0) return;
+    j->first = log_first(log);
+    j->last = log_last(log);
+    j->term = log_term_at(log, j->last);
+    j->self = boots_node_id(log_facts(log)->incarnation);
+    struct conf members;
+    if (members_in_log(log, j->last, &members) == 0) j->members = members.count;
+    bool fits =
+        j->at.index == 0 ? j->first == 1 : j->at.index <= j->last && j->at.index + 1 >= j->first;
+    if (j->store_rc == 0 && !fits) j->log_rc = E_CORRUPT;
+    log_close(log);
+}
+
+static int new_log(struct salvage_job *j)
+{
+    int rc = quarantine_set_aside(&j->quarantine, "log");
+    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
+    if (rc == 0) rc = j->env->ops->mkdir(j->env, j->log_dir);
+    uint64_t incarnation = boots_new_incarnation(j->env);
+    struct salvage_options o = {.env = j->env,
+                                .dir = j->log_dir,
+                                .identity = identity(),
+                                .incarnation = incarnation,
+                                .self = boots_node_id(incarnation),
+                                .name = j->name,
+                                .index = j->at.index,
+                                .term = j->at.term};
+    return rc == 0 ? salvage_log(&o) : rc;
+}
+
+static int go_on_alone(struct salvage_job *j)
+{
+    struct salvage_options o = {
+        .env = j->env, .dir = j->log_dir, .identity = identity(), .self = j->self};
+    struct boots boots;
+    int rc = salvage_majority(&o, &j->last);
+    boots_load(j->env, j->quarantine.dir, &boots);
+    boots.members = 1; /* nobody else has a copy */
+    if (rc == 0) rc = boots_store(j->env, j->quarantine.dir, &boots);
+    if (rc != 0) {
+        printf("%s: %s\n", j->log_dir,
+               rc == E_NOTFOUND ? "this node was no member: choose another one" : err_text(rc));
+        return rc;
+    }
+    quarantine_unmark(&j->quarantine); /* nobody is left to fetch a better state from */
+    printf("this node is the only member of its cluster now, with all %llu entries of its log. What "
+           "only the others had is lost. Start it, then the others: those with empty folders join; "
+           "those with data of before set it aside, and join as well\n",
+           (unsigned long long)j->last);
+    return 0;
+}
+
+static void flushed(void *ctx, struct store_at at)
+{
+    (void)at;
+    env_uv_stop(ctx);
+}
+
+/* The state stays at its entry: what the log has behind it is applied to what is left. */
+static int forgo_in(struct salvage_job *j, struct store *store, uint64_t *gone)
+{
+    static const struct state_watcher nobody;
+    struct state_options o = {.env = j->env, .store = store, .at = j->at, .watcher = &nobody};
+    struct state *state = NULL;
+    int rc = state_open(&o, &state);
+    if (rc != 0) return rc;
+    rc = state_forgo_damaged(state, gone);
+    if (rc == 0 && *gone != 0) {
+        rc = state_flush(state, flushed, j->env);
+        if (rc == 0) env_uv_run(j->env);
+    }
+    state_close(state);
+    return rc;
+}
+
+static int forgo_damaged(struct salvage_job *j)
+{
+    if (j->members > 1) {
+        printf("other nodes have copies: start the server, and it heals from them\n");
+        return E_INVAL;
+    }
+    struct kv *kv = NULL;
+    struct store *store = NULL;
+    uint64_t gone = 0;
+    int rc = kv_rocks_open(j->env, j->data_dir, MIB(16), &kv);
+    struct store_options o = {.env = j->env, .kv = kv, .budget_bytes = MIB(64)};
+    if (rc == 0) rc = store_open(&o, &store, &j->at);
+    if (rc == 0) rc = forgo_in(j, store, &gone);
+    if (store != NULL) store_close(store);
+    if (rc == 0)
+        printf("%llu messages could not be read, and are given up\n", (unsigned long long)gone);
+    else
+        printf("%s: %s; nothing was changed\n", j->data_dir, err_text(rc));
+    return rc;
+}
+
+static bool others_heal(const struct salvage_job *j)
+{
+    if (j->holders <= 1 || j->alone) return false;
+    printf("the log is damaged, and other nodes have copies: start the server, and it heals from them. "
+           "Nothing was changed. If they are lost for good: --yes-i-lost-a-majority\n");
+    return true;
+}
+
+static int salvage(struct salvage_job *j)
+{
+    if (j->store_rc == E_BUSY) {
+        printf("%s is in use: stop the server first\n", j->data_dir);
+    } else if (j->store_rc == 0 && j->log_rc == 0 && j->alone) {
+        return go_on_alone(j);
+    } else if (j->store_rc == 0 && j->log_rc == 0 && j->forgo) {
+        return forgo_damaged(j);
+    } else if (j->store_rc == 0 && j->log_rc == 0) {
+        printf("nothing is damaged that would keep the server from starting, unless it ends for a "
+               "message that it can't read: --forgo-damaged-messages gives those up; the log ends with "
+               "entry %llu of term %llu\n",
+               (unsigned long long)j->last, (unsigned long long)j->term);
+        return 0;
+    } else if (j->store_rc == 0 && j->at.index != 0) {
+        int rc = others_heal(j) ? E_INVAL : new_log(j);
+        if (rc == E_INVAL) return rc;
+        printf(rc == 0
+                   ? "the log was damaged: it is set aside in %s. The state as of entry %llu is "
+                     "kept; what came after it, and only that, is lost\n"
+                   : "%s: the log can't be made anew (state as of entry %llu)\n",
+               j->quarantine.dir, (unsigned long long)j->at.index);
+        return rc;
+    } else if (j->log_rc == 0 && j->first == 1) {
+        int rc = quarantine_set_aside(&j->quarantine, "data");
+        printf(rc == 0 ? "the state was damaged: it is set aside in %s. The log has all %llu "
+                         "entries: the next start replays them; nothing is lost\n"
+                       : "%s: the state can't be set aside (%llu entries)\n",
+               j->quarantine.dir, (unsigned long long)j->last);
+        return rc;
+    } else {
+        printf("%s: nothing can be saved here (state: %s; log: %s); nothing was changed. Restore a "
+               "backup\n",
+               j->quarantine.dir, err_text(j->store_rc), err_text(j->log_rc));
+    }
+    return E_CORRUPT;
+}
+
+static bool read_words(struct salvage_job *j, int argc, char **argv, const char **dir)
+{
+    for (int i = 0; i < argc; i++) {
+        bool more = i + 1 < argc;
+        if (strcmp(argv[i], "--yes-i-lost-a-majority") == 0)
+            j->alone = true;
+        else if (strcmp(argv[i], "--forgo-damaged-messages") == 0)
+            j->forgo = true;
+        else if (strcmp(argv[i], "--store") == 0 && more)
+            *dir = argv[++i];
+        else if (strcmp(argv[i], "--name") == 0 && more)
+            j->name = argv[++i];
+        else
+            return false;
+    }
+    return true;
+}
+
+/* What root writes may be closed to the server, which is a user of its own. */
+static int become_owner(const char *dir)
+{
+    struct stat info;
+    if (geteuid() != 0 || stat(dir, &info) != 0 || info.st_uid == 0) return 0;
+    bool done = setgroups(0, NULL) == 0 && setgid(info.st_gid) == 0 && setuid(info.st_uid) == 0;
+    if (!done) printf("%s belongs to user %u: run this as that user\n", dir, info.st_uid);
+    return done ? 0 : E_DENIED;
+}
+
+static const char usage[] =
+    "usage: gannet salvage --store DIR [--yes-i-lost-a-majority] [--forgo-damaged-messages]\n"
+    "                      [--name SERVER]\n"
+    "  --store DIR               store_dir of a stopped node, which holds jetstream/. What is damaged\n"
+    "                            is set aside and made anew, unless other nodes have copies\n"
+    "  --yes-i-lost-a-majority   this node goes on alone: what only the others had is lost\n"
+    "  --forgo-damaged-messages  gives up messages that can't be read, and only those\n"
+    "  --name SERVER             its name in a log that is made anew (salvaged)\n";
+
+int tool_salvage(int argc, char **argv)
+{
+    bool help = argc > 0 && (strcmp(argv[0], "--help") == 0 || strcmp(argv[0], "-h") == 0);
+    static struct salvage_job j;
+    const char *dir = NULL;
+    j.name = "salvaged";
+    if (help || !read_words(&j, argc, argv, &dir) || dir == NULL) {
+        fputs(usage, help ? stdout : stderr);
+        return help ? 0 : EXIT_USAGE;
+    }
+    j.env = env_uv_new();
+    quarantine_init(&j.quarantine, j.env, dir);
+    snprintf(j.log_dir, sizeof j.log_dir, "%s/log", j.quarantine.dir);
+    snprintf(j.data_dir, sizeof j.data_dir, "%s/data", j.quarantine.dir);
+    if (become_owner(j.log_dir) != 0) return EXIT_USAGE;
+    bool any = false;
+    int rc = j.env->ops->dir_list(j.env, j.log_dir, quarantine_note_any, &any);
+    if (rc != 0 || !any) {
+        printf("%s holds no store of Gannet's\n", dir);
+        return EXIT_USAGE;
+    }
+    struct boots boots;
+    boots_load(j.env, j.quarantine.dir, &boots);
+    j.holders = boots.members;
+    look_at_store(&j);
+    look_at_log(&j);
+    rc = salvage(&j);
+    env_uv_free(j.env);
+    return rc == 0 ? 0 : EXIT_CORRUPT;
+}
