@@ -56,7 +56,8 @@ gannet_room(room_base DIRS store/base LINK PkgConfig::UV PkgConfig::JANSSON PkgC
 gannet_room(room_state DIRS store/state LINK room_base)
 gannet_room(room_store DIRS store LINK room_state room_base ${ROCKSDB_LIBRARY})
 gannet_room(room_raft DIRS raft LINK room_base PkgConfig::RAFT PkgConfig::LZ4)
-gannet_room(room_cluster DIRS cluster cluster/net LINK room_raft room_base OpenSSL::SSL ${WSLAY_LIBRARY})
+gannet_room(room_cluster DIRS cluster cluster/net cluster/recovery
+  LINK room_raft room_store room_base OpenSSL::SSL ${WSLAY_LIBRARY})
 gannet_room(room_broker DIRS broker broker/client broker/core broker/auth broker/js broker/monitor
   LINK room_cluster room_store room_state ${CRYPT_LIBRARY} ${HTTP_PARSER_LIBRARY} OpenSSL::Crypto)
 gannet_room(room_cmd DIRS cmd cmd/conf cmd/node cmd/tool LINK room_broker PkgConfig::YAML)

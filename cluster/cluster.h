@@ -26,9 +26,9 @@ enum frame_type {
     FRAME_ENGINE,    /* broker/js: waiting pull requests and their ends */
     FRAME_INFO,      /* client URLs, lame duck */
     FRAME_MEMBERS,   /* cluster/gossip.c: other nodes and where they listen */
-    FRAME_REPAIR,    /* cluster/repair.c: messages of a damaged block */
-    FRAME_CATCHUP,   /* cluster/catchup_frame.h: a checkpoint in chunks */
-    FRAME_DISK,      /* cmd/disk_watch.c: a node's disk is full */
+    FRAME_REPAIR,    /* cluster/recovery/repair.c: messages of a damaged block */
+    FRAME_CATCHUP,   /* cluster/recovery/catchup_frame.h: a checkpoint in chunks */
+    FRAME_DISK,      /* cluster/recovery/disk_watch.c: a node's disk is full */
     FRAME_DIGEST,    /* cmd/node/digest_watch.c: a node's state at an entry */
     FRAME_TYPES
 };

@@ -26,7 +26,7 @@ struct group_checkpoint {
      * belongs to, so that it means nothing to another. */
     struct log_facts config;
 };
-/* SEAM: who makes and moves checkpoints (cmd/node_catchup.c). Without make none is offered, without
+/* SEAM: who makes and moves checkpoints (cluster/recovery/node_catchup.c). Without make none is offered, without
  * fetch none is taken. Nothing of it may call back into the group from inside. */
 struct group_catchup {
     void *ctx;

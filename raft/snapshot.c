@@ -81,7 +81,7 @@ static bool over_limit(const struct group *g)
     return log_total_bytes(g->log) > bytes_max(g) || entries_of(g) > entries_max(g) / 8 * 7;
 }
 
-/* Before publishes are refused for it (cmd/disk_watch.h). */
+/* Before publishes are refused for it (cluster/recovery/disk_watch.h). */
 static bool disk_fills(const struct group *g)
 {
     uint64_t total = 0, left = 0;

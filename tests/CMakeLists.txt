@@ -36,6 +36,7 @@ gannet_unit_tests(broker/monitor room_broker)
 gannet_unit_tests(cmd room_cmd)
 gannet_unit_tests(cmd/conf room_cmd)
 gannet_unit_tests(cmd/node room_cmd)
+gannet_unit_tests(cluster/recovery room_cluster)
 get_property(unit_tests GLOBAL PROPERTY GANNET_UNIT_TESTS)
 add_custom_target(unit_tests DEPENDS ${unit_tests})
 

@@ -137,7 +137,7 @@ static void snapshot_timer(struct snapshot *s, uint64_t ns)
     wheel_start_in(s->engine->wheel, &s->silent, ns);
 }
 
-/* A peer is asked for the block meanwhile (cluster/repair.h). */
+/* A peer is asked for the block meanwhile (cluster/recovery/repair.h). */
 static void snapshot_damaged(struct snapshot *s)
 {
     struct mono now = env_mono(s->engine->o.env);

@@ -1,6 +1,6 @@
 /* unreadable.c - who needs a message whose block must be read from disk waits until it is in
  * memory. Who needs one whose block is damaged waits while a peer is asked for its bytes
- * (cluster/repair.h), and is never told that it isn't there.
+ * (cluster/recovery/repair.h), and is never told that it isn't there.
  *
  *   a request      is done again every 100 ms, for less than the 5 s that clients wait; then it
  *                  fails with an error that says what is wrong. On a single node at once.

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "cmd/disk_watch.h"
-#include "cmd/quarantine.h"
+#include "cluster/recovery/disk_watch.h"
+#include "cluster/recovery/quarantine.h"
 #include "store/store.h"
 
 struct node_disk;

@@ -2,14 +2,14 @@
  * it tells its links and hears from them. */
 #pragma once
 
-#include "cluster/repair.h"
+#include "cluster/recovery/repair.h"
 #include "cmd/node/digest_watch.h"
 #include "cmd/node/level_watch.h"
 #include "cmd/node/node.h"
-#include "cmd/node_catchup.h"
+#include "cluster/recovery/node_catchup.h"
 #include "cmd/node/node_disk.h"
 #include "cmd/node/node_flush.h"
-#include "cmd/node_life.h"
+#include "cluster/recovery/node_life.h"
 #include "cmd/node/node_listen.h"
 #include "store/state/state.h"
 #include "store/store.h"

@@ -22,8 +22,8 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "cmd/boots.h"
-#include "cmd/quarantine.h"
+#include "cluster/recovery/boots.h"
+#include "cluster/recovery/quarantine.h"
 #include "raft/log.h"
 #include "raft/members.h"
 #include "raft/salvage.h"

@@ -53,7 +53,7 @@ void apply_undecodable(const struct state *s, const char *what)
 {
     /* Its checksum was good. Either it was changed in this node's memory before that was made: a
      * peer that could apply it gives its state. Or it never was right, and every node meets it: then
-     * all wait for a state with their logs and their own states as they are (cmd/node_life.h). */
+     * all wait for a state with their logs and their own states as they are (cluster/recovery/node_life.h). */
     FATAL(EXIT_CORRUPT, "entry %llu: %s can't be decoded: it was changed before it was written",
           (unsigned long long)s->at.index + 1, what);
 }

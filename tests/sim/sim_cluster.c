@@ -26,7 +26,7 @@ static void on_leader(void *ctx, node_id leader, log_term term, bool self)
     sim_work_burst(n->cluster);
 }
 
-/* What cmd/quarantine.c does for a whole node. Damage that nobody did is a defect. */
+/* What cluster/recovery/quarantine.c does for a whole node. Damage that nobody did is a defect. */
 static void on_fatal(void *ctx, enum exit_reason reason, const char *what)
 {
     struct sim_cluster *c = ctx;

@@ -1,4 +1,4 @@
-#include "cmd/boots.h"
+#include "cluster/recovery/boots.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,15 +9,15 @@
  * the folder. Only tables are taken from there, and only those of the same maker: a table never
  * changes under its name, all else may. What doesn't verify is removed whole, and so is what nobody
  * went on with for a while: it may be as large as the store. */
-#include "cluster/catchup_recv.h"
+#include "cluster/recovery/catchup_recv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "cluster/adopt.h"
-#include "cluster/catchup_frame.h"
-#include "cluster/manifest.h"
+#include "cluster/recovery/adopt.h"
+#include "cluster/recovery/catchup_frame.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/base/names.h"
@@ -154,7 +154,7 @@ static void close_file(struct catchup_recv *r)
     r->file = NULL;
 }
 
-/* A node that fills its own disk ends for lack of room (cmd/disk_watch.h), and would again after
+/* A node that fills its own disk ends for lack of room (cluster/recovery/disk_watch.h), and would again after
  * each start. So much stays free at least. */
 static uint64_t room_lacking(struct catchup_recv *r)
 {

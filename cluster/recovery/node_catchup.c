@@ -5,14 +5,14 @@
  * spread -> listed, offered. As follower: offered (fetch) -> fetched, opened once to see that
  * it is what it says -> the group stands still (adopt) -> record -> the process starts again, and
  * finishes it in node_catchup_open. */
-#include "cmd/node_catchup.h"
+#include "cluster/recovery/node_catchup.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/adopt.h"
-#include "cluster/catchup_recv.h"
-#include "cluster/catchup_send.h"
+#include "cluster/recovery/adopt.h"
+#include "cluster/recovery/catchup_recv.h"
+#include "cluster/recovery/catchup_send.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/checkpoint.h"

@@ -1,11 +1,11 @@
 /* node_life.c - see node_life.h. The mark `damaged` says that the state is, or that all is being
  * moved aside: then `emptied` is there, too. */
-#include "cmd/node_life.h"
+#include "cluster/recovery/node_life.h"
 
 #include <stdio.h>
 
-#include "cluster/adopt.h"
-#include "cmd/node_catchup.h"
+#include "cluster/recovery/adopt.h"
+#include "cluster/recovery/node_catchup.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"

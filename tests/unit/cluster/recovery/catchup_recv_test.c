@@ -5,9 +5,9 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#include "cluster/catchup_frame.h"
-#include "cluster/catchup_recv.h"
-#include "cluster/manifest.h"
+#include "cluster/recovery/catchup_frame.h"
+#include "cluster/recovery/catchup_recv.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 #include "tests/lib/cluster_world.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cmd/disk_watch.h"
+#include "cluster/recovery/disk_watch.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "tests/lib/step_env.h"

@@ -1,5 +1,5 @@
 /* catchup_frame.c - see catchup_frame.h. */
-#include "cluster/catchup_frame.h"
+#include "cluster/recovery/catchup_frame.h"
 
 #include "store/base/err.h"
 #include "store/base/reader.h"

@@ -1,4 +1,4 @@
-#include "cmd/disk_watch.h"
+#include "cluster/recovery/disk_watch.h"
 
 #include <stdlib.h>
 

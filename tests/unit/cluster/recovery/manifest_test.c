@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "cluster/manifest.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 
 static struct manifest example(void)

@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "cmd/boots.h"
-#include "cmd/quarantine.h"
+#include "cluster/recovery/boots.h"
+#include "cluster/recovery/quarantine.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 

@@ -1,5 +1,5 @@
 /* manifest.c - see manifest.h. */
-#include "cluster/manifest.h"
+#include "cluster/recovery/manifest.h"
 
 #include <stdio.h>
 #include <stdlib.h>

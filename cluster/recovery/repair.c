@@ -7,7 +7,7 @@
  * must not slow the others. No answer within 2 s counts as 'can't give it'. After a round of all
  * peers in vain the damage waits for a second, then ten: they may be damaged too, behind us, or
  * ahead (then what is missing here is about to be removed here, too). */
-#include "cluster/repair.h"
+#include "cluster/recovery/repair.h"
 
 #include <stdlib.h>
 

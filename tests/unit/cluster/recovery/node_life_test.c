@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cmd/node_life.h"
+#include "cluster/recovery/node_life.h"
 #include "tests/lib/raft_world.h"
 
 static struct raft_world world;

@@ -1,4 +1,4 @@
-#include "cmd/quarantine.h"
+#include "cluster/recovery/quarantine.h"
 
 #include <stdio.h>
 #include <stdlib.h>

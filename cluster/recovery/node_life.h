@@ -13,8 +13,8 @@
  * is noticed each time that it is met. Thread: the loop. Source: design.md 3.5, quarantine.h. */
 #pragma once
 
-#include "cmd/boots.h"
-#include "cmd/quarantine.h"
+#include "cluster/recovery/boots.h"
+#include "cluster/recovery/quarantine.h"
 
 struct node_life {
     struct env *env;

@@ -3,11 +3,11 @@
  * record -> restart -> the store's files go, the fetched folder takes its name -> the log, when the
  * group starts, is reset behind the checkpoint -> a later start finds that in the log, and forgets
  * the record. Whether the folder has its name already is told by the manifest in it. */
-#include "cluster/adopt.h"
+#include "cluster/recovery/adopt.h"
 
 #include <stdio.h>
 
-#include "cluster/manifest.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/base/names.h"

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/adopt.h"
-#include "cluster/manifest.h"
+#include "cluster/recovery/adopt.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 
 static struct {

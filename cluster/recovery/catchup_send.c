@@ -7,15 +7,15 @@
  * READs wait in one queue, bounded; one is read at a time, when its peer's data lane has room and
  * the rate allows it. What doesn't fit the queue is dropped: the other side asks again. The log
  * stream goes before all of it (lanes.h), in pieces of a chunk. */
-#include "cluster/catchup_send.h"
+#include "cluster/recovery/catchup_send.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "cluster/adopt.h"
-#include "cluster/catchup_frame.h"
-#include "cluster/manifest.h"
+#include "cluster/recovery/adopt.h"
+#include "cluster/recovery/catchup_frame.h"
+#include "cluster/recovery/manifest.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
