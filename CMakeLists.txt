@@ -55,7 +55,7 @@ endfunction()
 gannet_room(room_base DIRS store/base LINK PkgConfig::UV PkgConfig::JANSSON PkgConfig::XXHASH Threads::Threads m)
 gannet_room(room_state DIRS store/state LINK room_base)
 gannet_room(room_store DIRS store LINK room_state room_base ${ROCKSDB_LIBRARY})
-gannet_room(room_raft DIRS raft LINK room_base PkgConfig::RAFT PkgConfig::LZ4)
+gannet_room(room_raft DIRS raft raft/log LINK room_base PkgConfig::RAFT PkgConfig::LZ4)
 gannet_room(room_cluster DIRS cluster cluster/net cluster/recovery
   LINK room_raft room_store room_base OpenSSL::SSL ${WSLAY_LIBRARY})
 gannet_room(room_broker DIRS broker broker/client broker/core broker/auth broker/js broker/monitor

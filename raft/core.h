@@ -10,7 +10,7 @@
 #include "raft/handles.h"
 #include "raft/handover.h"
 #include "raft/io.h"
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "raft/members.h"
 #include "raft/membership.h"
 #include "raft/peer_stream.h"

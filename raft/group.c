@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "raft/core.h"
-#include "raft/log_scrub.h"
+#include "raft/log/log_scrub.h"
 #include "raft/salvage.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"

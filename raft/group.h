@@ -2,7 +2,7 @@
  * The face of raft/. Thread: loop. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "raft/sm.h"
 #include "raft/transport.h"
 #include "store/base/env.h"

@@ -3,7 +3,7 @@
  * chunks, with payloads, under a window of bytes. O(1) memory per peer. Thread: loop. */
 #pragma once
 
-#include "raft/fetch.h"
+#include "raft/log/fetch.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
 

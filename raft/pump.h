@@ -3,7 +3,7 @@
  * loop. */
 #pragma once
 
-#include "raft/fetch.h"
+#include "raft/log/fetch.h"
 #include "raft/propose.h"
 #include "raft/members.h"
 

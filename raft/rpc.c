@@ -1,8 +1,8 @@
 /* rpc.c - see rpc.h. */
 #include "raft/rpc.h"
 
-#include "raft/log.h"
-#include "raft/log_record.h"
+#include "raft/log/log.h"
+#include "raft/log/log_record.h"
 #include "store/base/bug.h"
 #include "store/base/check.h"
 #include "store/base/err.h"

@@ -2,7 +2,7 @@
  * environment's loop. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 
 struct salvage_options {
     struct env *env;

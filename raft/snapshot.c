@@ -10,7 +10,7 @@
 #include <raft.h>
 
 #include "raft/core.h"
-#include "raft/log_page.h"
+#include "raft/log/log_page.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 

@@ -37,6 +37,7 @@ gannet_unit_tests(cmd room_cmd)
 gannet_unit_tests(cmd/conf room_cmd)
 gannet_unit_tests(cmd/node room_cmd)
 gannet_unit_tests(cluster/recovery room_cluster)
+gannet_unit_tests(raft/log room_raft)
 get_property(unit_tests GLOBAL PROPERTY GANNET_UNIT_TESTS)
 add_custom_target(unit_tests DEPENDS ${unit_tests})
 

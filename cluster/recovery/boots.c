@@ -4,7 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/base/reader.h"

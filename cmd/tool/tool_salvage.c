@@ -24,7 +24,7 @@
 
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "raft/members.h"
 #include "raft/salvage.h"
 #include "store/base/err.h"

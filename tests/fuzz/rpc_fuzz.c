@@ -2,7 +2,7 @@
  * again and compared; the entries of an AppendEntries walked, configurations among them read. */
 #include <string.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "raft/members.h"
 #include "raft/rpc.h"
 

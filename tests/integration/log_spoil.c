@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "store/base/err.h"
 
 #define COMMAND_TYPE_AT 49 /* entry's head 17, batch's 28, command's length 4 (raft/FORMATS.md) */

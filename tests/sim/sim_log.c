@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "store/base/err.h"
 #include "tests/sim/sim_env.h"
 

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "raft/core.h"
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 #include "store/base/logger.h"
 #include "tests/lib/raft_world.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "raft/members.h"
 #include "raft/rpc.h"
 #include "store/base/err.h"

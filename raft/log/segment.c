@@ -5,7 +5,7 @@
  *                    then per entry u64 term, u32 offset, u32 bytes, u8 type (bit 7: packed),
  *                    then per kept payload u64 index, u32 bytes, the bytes,
  *                    then per packed entry u32 bytes as stored */
-#include "raft/segment.h"
+#include "raft/log/segment.h"
 
 #include <stdio.h>
 #include <stdlib.h>

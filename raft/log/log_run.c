@@ -1,10 +1,10 @@
 /* log_run.c - see log_run.h. */
-#include "raft/log_run.h"
+#include "raft/log/log_run.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/log_record.h"
+#include "raft/log/log_record.h"
 #include "store/base/check.h"
 
 void log_run_init(struct log_run *run, log_index first)

@@ -5,12 +5,12 @@
  * the end of the file each sector must be of batch n, older, zero, or cut in the middle. A sector
  * stamped n + 1 says that n was durable: damage. So does one that is none of these, whether or not
  * n was acknowledged. */
-#include "raft/log_scan.h"
+#include "raft/log/log_scan.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/log_pack.h"
+#include "raft/log/log_pack.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 

@@ -2,10 +2,10 @@
  * lends to the writer thread (until writer_done) and a read to the reader thread. */
 #pragma once
 
-#include "raft/log.h"
-#include "raft/log_pack.h"
-#include "raft/meta.h"
-#include "raft/segment.h"
+#include "raft/log/log.h"
+#include "raft/log/log_pack.h"
+#include "raft/log/meta.h"
+#include "raft/log/segment.h"
 #include "store/base/bug.h"
 #include "store/base/limits.h"
 #include "store/base/list.h"

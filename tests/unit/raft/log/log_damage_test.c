@@ -1,6 +1,6 @@
 /* log_damage_test.c - the log against its disk: what is cut, what is never accepted. */
-#include "raft/segment.h"
-#include "tests/unit/raft/log_rig.h"
+#include "raft/log/segment.h"
+#include "tests/unit/raft/log/log_rig.h"
 
 /* ---- torn tails ---- */
 

@@ -5,7 +5,7 @@
  * looked at again. Gone or moved meanwhile: E_NOTFOUND, whatever was read (the segment may have
  * been used again under the read). Still there and not what was read: the disk is damaged, and the
  * node stops. */
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* log_record.c - see log_record.h. */
-#include "raft/log_record.h"
+#include "raft/log/log_record.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -3,7 +3,7 @@
  * is the part of it that lies in the open segment, as far as it has been written. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 
 struct log_slot {
     log_term term;

@@ -4,9 +4,9 @@
  * head. Thread: blocking calls; a worker, or the loop while the log opens. */
 #pragma once
 
-#include "raft/log_page.h"
-#include "raft/log_record.h"
-#include "raft/log_run.h"
+#include "raft/log/log_page.h"
+#include "raft/log/log_record.h"
+#include "raft/log/log_run.h"
 #include "store/base/env.h"
 
 struct segment {

@@ -2,7 +2,7 @@
  * tail, or damage. Blocking; while the log opens. */
 #pragma once
 
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 
 struct log_scan {
     struct segment *segment;

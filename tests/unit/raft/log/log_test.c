@@ -1,9 +1,9 @@
 /* log_test.c - the log against its disk: what survives. */
-#include "tests/unit/raft/log_rig.h"
+#include "tests/unit/raft/log/log_rig.h"
 
 #include <sys/stat.h>
 
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 
 /* ---- what survives ---- */
 

@@ -3,7 +3,7 @@
  * thread, so that neither the loop nor peers know of it. */
 #pragma once
 
-#include "raft/log_record.h"
+#include "raft/log/log_record.h"
 #include "store/base/slice.h"
 
 /* Room for one packed payload, used again and again. Zeroed at first; free(room) ends it. */

@@ -12,12 +12,12 @@
  *
  * Anything that doesn't fit is E_CORRUPT with a line that names file and place, and nothing is
  * changed. */
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/log_scan.h"
+#include "raft/log/log_scan.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 

@@ -6,7 +6,7 @@
  *   check           XXH3-64 of (XXH3-64 of the 496 bytes, stamp, sector's number in the file,
  *                   identity, group), with two bits of its last byte set: a single flipped bit
  *                   can't make it zero, which would look like a write that was cut there */
-#include "raft/log_page.h"
+#include "raft/log/log_page.h"
 
 #include <stdlib.h>
 #include <string.h>

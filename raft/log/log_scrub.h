@@ -3,7 +3,7 @@
  * as in any other read (log_read). Thread: loop; reading: the log's reader. Source: design 3.2. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 
 /* So many bytes a second from now on; only once. */
 void log_scrub_start(struct log *l, uint64_t bytes_per_second);

@@ -3,7 +3,7 @@
  * needed for it. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "store/base/reader.h"
 #include "store/base/writer.h"
 

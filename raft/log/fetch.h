@@ -2,7 +2,7 @@
  * fetch belongs to one reader of the log: the pump, or the stream to a peer. Thread: loop. */
 #pragma once
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 
 #define FETCH_SLOTS 16
 

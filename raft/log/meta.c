@@ -6,7 +6,7 @@
  *            u32 config bytes, config
  * The first store makes the file aside and renames it, so that a meta file always has a good
  * slot. */
-#include "raft/meta.h"
+#include "raft/log/meta.h"
 
 #include <stdio.h>
 #include <stdlib.h>

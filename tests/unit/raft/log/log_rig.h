@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "raft/log.h"
+#include "raft/log/log.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 

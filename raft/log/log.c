@@ -1,13 +1,13 @@
 /* log.c - see log.h. The log as its callers see it: what is appended counts at once, what is
  * durable follows. Every change is queued as a record (log_writer.c); the index says for each entry
  * where it lies, or that it is still queued, and then its payload is in the cache. */
-#include "raft/log.h"
+#include "raft/log/log.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/log_impl.h"
-#include "raft/log_scrub.h"
+#include "raft/log/log_impl.h"
+#include "raft/log/log_scrub.h"
 #include "store/base/err.h"
 
 void log_add_segment(struct log *l, struct segment *s)

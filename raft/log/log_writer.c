@@ -10,7 +10,7 @@
  *
  * A write or sync that fails ends the node: after a failed fdatasync the kernel may hold the pages
  * clean, and the next call would report success for bytes that are gone. */
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* log_pack.c - see log_pack.h. Packed: u32 bytes of the payload, then an LZ4 block. */
-#include "raft/log_pack.h"
+#include "raft/log/log_pack.h"
 
 #include <lz4.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
-#include "raft/log_scrub.h"
+#include "raft/log/log_scrub.h"
 
 #include <stdlib.h>
 
-#include "raft/log_impl.h"
+#include "raft/log/log_impl.h"
 #include "store/base/err.h"
 
 #define STEP_NS NS_PER_S

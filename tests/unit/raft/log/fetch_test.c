@@ -1,7 +1,7 @@
 /* fetch_test.c - payloads that are read ahead of whoever reads the log. */
-#include "raft/fetch.h"
+#include "raft/log/fetch.h"
 #include "store/base/limits.h"
-#include "tests/unit/raft/log_rig.h"
+#include "tests/unit/raft/log/log_rig.h"
 
 #define LARGE MIB(1)
 

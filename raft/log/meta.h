@@ -4,8 +4,8 @@
  * here says how old a log may look at most. Thread: the loop while the log opens; blocking. */
 #pragma once
 
-#include "raft/log.h"
-#include "raft/log_page.h"
+#include "raft/log/log.h"
+#include "raft/log/log_page.h"
 #include "store/base/env.h"
 
 struct meta {

@@ -1,5 +1,5 @@
 /* fetch.c - see fetch.h. */
-#include "raft/fetch.h"
+#include "raft/log/fetch.h"
 
 #include "store/base/err.h"
 #include "store/base/limits.h"
