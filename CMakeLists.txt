@@ -59,6 +59,7 @@ gannet_room(room_raft DIRS raft raft/log LINK room_base PkgConfig::RAFT PkgConfi
 gannet_room(room_cluster DIRS cluster cluster/net cluster/recovery
   LINK room_raft room_store room_base OpenSSL::SSL ${WSLAY_LIBRARY})
 gannet_room(room_broker DIRS broker broker/client broker/core broker/auth broker/js broker/monitor
+  broker/js/api broker/js/codec broker/js/common broker/js/consumer broker/js/stream
   LINK room_cluster room_store room_state ${CRYPT_LIBRARY} ${HTTP_PARSER_LIBRARY} OpenSSL::Crypto)
 gannet_room(room_cmd DIRS cmd cmd/conf cmd/node cmd/tool LINK room_broker PkgConfig::YAML)
 # The state machine calls the store, which lies beside it: one cycle for the linker, none for the includes.

@@ -1,6 +1,6 @@
 /* broker_options.c - what options leave open, as nats-server would have it. */
 #include "broker/broker.h"
-#include "broker/js/js.h"
+#include "broker/js/common/js.h"
 #include "store/base/limits.h"
 
 /* Like an nkey's public server key to the eye; it is random, not a key. */

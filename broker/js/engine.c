@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/api.h"
-#include "broker/js/deliver.h"
-#include "broker/js/deliver_ahead.h"
-#include "broker/js/js.h"
-#include "broker/js/pull_queue.h"
+#include "broker/js/api/api.h"
+#include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/deliver_ahead.h"
+#include "broker/js/common/js.h"
+#include "broker/js/consumer/pull_queue.h"
 #include "store/base/json_out.h"
 #include "store/base/logger.h"
 #include "store/state/audience.h"

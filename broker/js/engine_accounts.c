@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "broker/core/subject.h"
-#include "broker/js/api.h"
-#include "broker/js/js.h"
+#include "broker/js/api/api.h"
+#include "broker/js/common/js.h"
 
 /* Behind `$JS.<domain>.API.` stands what is said to JetStream, or a key of a bucket: clients write
  * there to the origin of a mirrored one. Who only imports the API writes to no bucket. */

@@ -24,9 +24,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/api.h"
-#include "broker/js/js.h"
-#include "broker/js/pull_queue.h"
+#include "broker/js/api/api.h"
+#include "broker/js/common/js.h"
+#include "broker/js/consumer/pull_queue.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 

@@ -1,9 +1,9 @@
 /* /jsz: JetStream of this node, and what every node holds alike: streams and consumers. The objects
- * are the API's own (broker/js/js_info.c), so both always say the same. */
+ * are the API's own (broker/js/api/js_info.c), so both always say the same. */
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/js/api.h"
+#include "broker/js/api/api.h"
 #include "broker/monitor/monitor.h"
 
 /* ---- pieces for /varz and /jsz ---- */

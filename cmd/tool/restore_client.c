@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "broker/js/s2_frames.h"
+#include "broker/js/codec/s2_frames.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
 #include "store/base/units.h"

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/ack_subject.h"
+#include "broker/js/codec/ack_subject.h"
 #include "cmd/tool/restore_client.h"
 #include "cmd/tool/tool_client.h"
 #include "store/base/err.h"

@@ -1,7 +1,7 @@
 /* apply_schedule.c - messages that make others later (protocol reference 7.7).
  *
  * A schedule is a message like any other; beside it the stream keeps when it is due, as entries'
- * time. The leader proposes those that are (broker/js/schedule.c) and says when each is due next,
+ * time. The leader proposes those that are (broker/js/stream/schedule.c) and says when each is due next,
  * for patterns and time zones are read by it alone. Here all of it happens at once: the message
  * for the target is stored, and the schedule moved on or removed. So a schedule fires at most once
  * for each time, whoever leads, and one that was due while nobody did fires late. */

@@ -5,7 +5,7 @@
  *   message   u64 seq, i64 time, text16 subject, text32 header, text32 body; seqs ascend
  *   end       u64 last sequence of the stream, u64 messages before
  *
- * Clients get it in frames (broker/js/s2_frames.h). The config isn't among them: the client keeps
+ * Clients get it in frames (broker/js/codec/s2_frames.h). The config isn't among them: the client keeps
  * it and gives it back. What comes back is input: it passes through the log as it came, and apply
  * checks it. Thread: loop. */
 #pragma once

@@ -2,7 +2,7 @@
  *
  * Two kinds share this struct: replicated consumers, changed by apply only; and consumers of this
  * node's clients that hold no replicated state (ack none on a limits stream, in memory: ordered
- * consumers, watchers), changed by broker/js/local_consumer.c through the same functions. */
+ * consumers, watchers), changed by broker/js/consumer/local_consumer.c through the same functions. */
 #pragma once
 
 #include "store/base/json_out.h"

@@ -71,7 +71,7 @@ struct stream {
     struct store_stream *store;
     struct map consumers;      /* replicated ones, by name */
     struct list consumer_list; /* the same in creation order (struct consumer.in_stream) */
-    struct list locals;        /* consumers of this node only (broker/js/local_consumer.c) */
+    struct list locals;        /* consumers of this node only (broker/js/consumer/local_consumer.c) */
     uint64_t duplicates;       /* publishes suppressed, counted since this replica started */
     void *engine;              /* the watcher's */
     uint64_t published;        /* publishes applied since it was loaded, whatever came of them */

@@ -1,5 +1,5 @@
 /* bounds_test.c - requests and acks that are longer, earlier or more than anybody expects, or late. */
-#include "broker/js/js.h"
+#include "broker/js/common/js.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define LONG_BYTES 100000

@@ -1,5 +1,5 @@
 /* engine_test.c - JetStream as a client sees it, on the real state machine and store. */
-#include "broker/js/js.h"
+#include "broker/js/common/js.h"
 #include "tests/unit/broker/js/js_world.h"
 
 /* ---- streams and publishes ---- */

@@ -12,7 +12,7 @@
 
 #include <stdio.h>
 
-#include "broker/js/deliver_ahead.h"
+#include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/engine.h"
 #include "store/base/err.h"
 #include "store/state/entry.h"

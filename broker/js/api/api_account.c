@@ -1,0 +1,99 @@
+/* api_account.c - $JS.API.INFO (5.2). */
+#include "broker/js/api/api.h"
+
+static void account_limits(const struct account_limits *l, struct json_out *j)
+{
+    json_out_object(j, "limits");
+    json_out_i64(j, "max_memory", l->max_memory);
+    json_out_i64(j, "max_storage", l->max_storage);
+    json_out_i64(j, "max_streams", l->max_streams);
+    json_out_i64(j, "max_consumers", l->max_consumers);
+    json_out_i64(j, "max_ack_pending", l->max_ack_pending);
+    json_out_i64(j, "memory_max_stream_bytes", l->memory_max_stream_bytes);
+    json_out_i64(j, "storage_max_stream_bytes", l->storage_max_stream_bytes);
+    json_out_bool(j, "max_bytes_required", l->max_bytes_required);
+    json_out_object_end(j);
+}
+
+/* What streams may grow to. */
+static void account_reserved(struct engine *e, const struct account *account, struct json_out *j)
+{
+    struct text name = text_of(account->name);
+    uint64_t memory = 0, storage = 0;
+    struct stream *s;
+    for (size_t i = 0; (s = state_stream_nth(e->o.state, name, i)) != NULL; i++) {
+        e->worked += JS_LOOK_BYTES;
+        if (s->config.max_bytes <= 0) continue;
+        *(s->config.storage == STORAGE_MEMORY ? &memory : &storage) +=
+            (uint64_t)s->config.max_bytes;
+    }
+    json_out_u64(j, "reserved_memory", memory);
+    json_out_u64(j, "reserved_storage", storage);
+}
+
+static void account_use(struct engine *e, const struct account *account, struct json_out *j)
+{
+    struct state_account_counts n = state_account_counts(e->o.state, text_of(account->name));
+    struct account_limits limits = state_account_limits(e->o.state, text_of(account->name));
+    json_out_u64(j, "memory", n.memory_bytes);
+    json_out_u64(j, "storage", n.storage_bytes);
+    account_reserved(e, account, j);
+    json_out_u64(j, "streams", n.streams);
+    json_out_u64(j, "consumers", n.consumers);
+    account_limits(&limits, j);
+}
+
+/* Tiers share one budget (broker/auth/claims.c), so each shows the account's. */
+static void account_tiers(struct engine *e, const struct account *account, struct json_out *j)
+{
+    if (account->js_tiers == 0) return;
+    json_out_object(j, "tiers");
+    for (unsigned i = 0; account->js_tiers >> i != 0; i++) {
+        const char name[] = {'R', (char)('1' + i), '\0'};
+        if (((account->js_tiers >> i) & 1) == 0) continue;
+        json_out_object(j, name);
+        account_use(e, account, j);
+        json_out_object_end(j);
+    }
+    json_out_object_end(j);
+}
+
+void api_account_info(struct api_call *c)
+{
+    struct api_answer a;
+    struct engine *e = c->engine;
+    const struct account *account = c->account->account;
+    api_begin(c, &a);
+    account_use(e, account, &a.j);
+    account_tiers(e, account, &a.j);
+    if (e->o.domain != NULL && e->o.domain[0] != '\0') json_out_string(&a.j, "domain", e->o.domain);
+    json_out_object(&a.j, "api");
+    json_out_u64(&a.j, "level", JS_API_LEVEL);
+    json_out_u64(&a.j, "total", account->api_total);
+    json_out_u64(&a.j, "errors", account->api_errors);
+    json_out_object_end(&a.j);
+    api_end(c, &a);
+}
+
+/* One stream after the other, so that no entry of the log takes long. A nats-server answers before
+ * they are gone, hence the member's name. */
+static void account_purged(struct api_call *c, const struct apply_result *r)
+{
+    struct api_answer a;
+    const struct stream *s = state_stream_nth(c->engine->o.state, c->tokens[0], 0);
+    (void)r;
+    if (s != NULL) {
+        struct command_stream_delete d = {.stream = s->id};
+        entry_put_stream_delete(propose_open(c->engine->o.group, 64), &d);
+        api_propose(c, account_purged);
+        return;
+    }
+    api_begin(c, &a);
+    json_out_bool(&a.j, "initiated", true);
+    api_end(c, &a);
+}
+
+void api_account_purge(struct api_call *c)
+{
+    account_purged(c, NULL);
+}

@@ -1,0 +1,208 @@
+/* api_cluster.c - requests about leaders and peers. There is one Raft group for everything: a step
+ * down of a stream's leader, a consumer's or the meta leader's hands that one over, and is answered
+ * when this node knows of another leader. A server that is removed leaves all streams at once;
+ * removing a peer from one stream alone can't be done: each stream lives on each voter, and there
+ * is never a spare one to move it to.
+ *
+ * What is asked for goes to whoever leads, again and again until this node sees it done: a leader
+ * that changes meanwhile needs no memory of it. */
+#include <string.h>
+
+#include "broker/js/api/api.h"
+
+#define CLUSTER_LOOK_NS (50 * NS_PER_MS)
+#define CLUSTER_SAY_NS (500 * NS_PER_MS)
+#define CLUSTER_TIMEOUT_NS (4 * NS_PER_S) /* below the 5 s that the nats CLI waits */
+
+/* ---- bodies ---- */
+
+struct cluster_placement {
+    struct text cluster, preferred;
+    struct json_in_list tags;
+};
+static const struct json_in_field placement_fields[] = {
+    JS_FIELD(cluster_placement, cluster, JSON_IN_TEXT),
+    JS_FIELD(cluster_placement, preferred, JSON_IN_TEXT),
+    JS_FIELD(cluster_placement, tags, JSON_IN_TEXTS),
+};
+static const struct json_in_table placement_table = JS_TABLE(cluster_placement, placement_fields);
+
+struct cluster_stepdown {
+    struct cluster_placement *placement;
+};
+static const struct json_in_field stepdown_fields[] = {
+    {"placement", JSON_IN_OBJECT, offsetof(struct cluster_stepdown, placement), 0,
+     &placement_table},
+};
+static const struct json_in_table stepdown_table = JS_TABLE(cluster_stepdown, stepdown_fields);
+
+struct cluster_peer_request {
+    struct text peer, peer_id;
+};
+static const struct json_in_field peer_fields[] = {
+    JS_FIELD(cluster_peer_request, peer, JSON_IN_TEXT),
+    JS_FIELD(cluster_peer_request, peer_id, JSON_IN_TEXT),
+};
+static const struct json_in_table peer_table = JS_TABLE(cluster_peer_request, peer_fields);
+
+/* By server name, or by the eight characters that stand for it in answers. */
+static bool member_find(struct engine *e, struct text name, struct group_member *out)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = group_members(e->o.group, members, ARRAY_COUNT(members));
+    for (size_t i = 0; i < count; i++) {
+        char id[9];
+        js_info_peer_id(members[i].name, id);
+        if (!text_equal(text_of(members[i].name), name) && !text_equal(text_of(id), name)) continue;
+        *out = members[i];
+        return true;
+    }
+    return false;
+}
+
+/* ---- asked until it is done ---- */
+
+static void watch_later(struct api_call *c)
+{
+    wheel_start_in(c->engine->wheel, &c->watch.timer, CLUSTER_LOOK_NS);
+}
+
+static void watch_look(struct wheel_entry *w)
+{
+    struct api_call *c = CONTAINER_OF(w, struct api_call, watch.timer);
+    uint64_t now_ns = env_mono(c->engine->o.env).ns;
+    if (c->watch.done(c)) {
+        api_success(c);
+        return;
+    }
+    if (now_ns >= c->watch.end.ns) {
+        api_fail(c, c->watch.error, "");
+        return;
+    }
+    if (now_ns >= c->watch.say.ns) {
+        c->watch.say.ns = now_ns + CLUSTER_SAY_NS;
+        c->watch.act(c);
+    }
+    watch_later(c);
+}
+
+static void watch_start(struct api_call *c,
+                        void (*act)(struct api_call *),
+                        bool (*done)(const struct api_call *),
+                        int error)
+{
+    uint64_t now_ns = env_mono(c->engine->o.env).ns;
+    c->watch.act = act;
+    c->watch.done = done;
+    c->watch.error = error;
+    c->watch.end.ns = now_ns + CLUSTER_TIMEOUT_NS;
+    c->watch.say.ns = now_ns + CLUSTER_SAY_NS;
+    c->watch.timer.cb = watch_look;
+    act(c);
+    watch_later(c);
+}
+
+/* ---- leaders ---- */
+
+static void stepdown_act(struct api_call *c)
+{
+    if (c->engine->leader == c->watch.leader) engine_frames_stepdown(c->engine, c->watch.node);
+}
+
+static bool stepdown_done(const struct api_call *c)
+{
+    node_id leader = c->engine->leader;
+    return leader != 0 && leader != c->watch.leader;
+}
+
+/* Is there anyone who could lead instead, as far as this node knows? */
+static bool stepdown_possible(struct engine *e, node_id wanted)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = group_members(e->o.group, members, ARRAY_COUNT(members));
+    for (size_t i = 0; i < count; i++) {
+        const struct group_member *m = &members[i];
+        if (!m->voter || m->id == e->leader || (wanted != 0 && m->id != wanted)) continue;
+        const struct cluster_peer *p = cluster_peer(e->o.cluster, m->id);
+        if (m->id == e->o.self || (p != NULL && p->up)) return true;
+    }
+    return false;
+}
+
+void api_cluster_stepdown(struct api_call *c)
+{
+    struct engine *e = c->engine;
+    struct cluster_stepdown body = {0};
+    struct group_member wanted = {0};
+    if (!api_decode(c, &stepdown_table, &body)) return;
+    if (body.placement != NULL) {
+        const struct cluster_placement *p = body.placement;
+        bool elsewhere =
+            p->cluster.bytes != 0 && !text_equal(p->cluster, text_of(e->o.cluster_name));
+        if (p->tags.count != 0) {
+            api_fail(c, JS_CLUSTER_TAGS, "");
+            return;
+        }
+        if (elsewhere || (p->preferred.bytes != 0 && !member_find(e, p->preferred, &wanted))) {
+            api_fail(c, JS_CLUSTER_NO_PEERS, "no suitable peers for placement");
+            return;
+        }
+    }
+    if (wanted.id != 0 && wanted.id == e->leader) {
+        api_success(c);
+        return;
+    }
+    if (!stepdown_possible(e, wanted.id)) {
+        api_fail(c, JS_CLUSTER_NO_PEERS, "no suitable peers for placement");
+        return;
+    }
+    c->watch.leader = e->leader;
+    c->watch.node = wanted.id;
+    watch_start(c, stepdown_act, stepdown_done, JS_CLUSTER_NOT_LEADER);
+}
+
+/* ---- peers ---- */
+
+void api_cluster_remove_peer(struct api_call *c)
+{
+    struct cluster_peer_request body = {0};
+    struct group_member member;
+    if (!api_decode(c, &peer_table, &body)) return;
+    if (body.peer.bytes == 0)
+        api_fail(c, JS_BAD_REQUEST, "");
+    else if (!member_find(c->engine, body.peer, &member))
+        api_fail(c, JS_CLUSTER_PEER_NOT_MEMBER, "");
+    else
+        api_fail(c, JS_PEER_REMAP, "");
+}
+
+static void remove_act(struct api_call *c)
+{
+    engine_frames_remove(c->engine, c->watch.node);
+}
+
+/* This node itself may be the one. */
+static bool remove_done(const struct api_call *c)
+{
+    struct group *g = c->engine->o.group;
+    return group_removed(g) != 0 || !group_has_member(g, c->watch.node);
+}
+
+void api_cluster_remove_server(struct api_call *c)
+{
+    struct cluster_peer_request body = {0};
+    struct group_member member;
+    if (!api_decode(c, &peer_table, &body)) return;
+    struct text name = body.peer_id.bytes != 0 ? body.peer_id : body.peer;
+    if (!member_find(c->engine, name, &member)) {
+        api_fail(c, JS_CLUSTER_SERVER_NOT_MEMBER, "");
+        return;
+    }
+    c->watch.node = member.id;
+    watch_start(c, remove_act, remove_done, JS_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT);
+}
+
+void api_cluster_free(struct api_call *c)
+{
+    if (c->watch.done != NULL) wheel_stop(c->engine->wheel, &c->watch.timer);
+}

@@ -1,0 +1,70 @@
+/* api_limits.c - limits that the configuration sets for what clients make, beside those of their
+ * streams. What is asked for beyond them is refused; where nothing is asked, they are the default.
+ * An account's own limits are checked again by apply: they are in the log. */
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "broker/js/codec/duration.h"
+
+static bool asks(struct text body, const char *member)
+{
+    return memmem(body.at, body.bytes, member, strlen(member)) != NULL;
+}
+
+static bool too_many(struct api_call *c, int code, int64_t most)
+{
+    char text[24];
+    snprintf(text, sizeof text, "%lld", (long long)most);
+    api_fail(c, code, text);
+    return false;
+}
+
+/* Whoever takes the default gets no more than the account has. */
+static void ack_pending_default(const struct api_call *c, int64_t most, struct consumer_config *to)
+{
+    bool asked = asks(c->body, "\"max_ack_pending\":") && !asks(c->body, "\"max_ack_pending\":0");
+    if (asked || c->stream->config.limit_max_ack_pending > 0) return;
+    if (to->max_ack_pending > most) to->max_ack_pending = most;
+}
+
+bool api_limits_consumer(struct api_call *c, struct consumer_config *config)
+{
+    struct text account = text_of(c->account->account->name);
+    int64_t pending = state_account_limits(c->engine->o.state, account).max_ack_pending;
+    int64_t batch = c->engine->o.limits.request_batch;
+    if (pending > 0) {
+        ack_pending_default(c, pending, config);
+        if (config->max_ack_pending > pending)
+            return too_many(c, JS_CONSUMER_MAX_PENDING_ACK_EXCESS, pending);
+    }
+    if (batch <= 0 || config->deliver_subject.bytes != 0) return true;
+    if (config->max_batch == 0) config->max_batch = batch;
+    if (config->max_batch <= batch) return true;
+    return too_many(c, JS_CONSUMER_MAX_REQUEST_BATCH_EXCEEDED, batch);
+}
+
+bool api_limits_tier(struct api_call *c, int64_t replicas)
+{
+    unsigned tiers = c->account->account->js_tiers;
+    if (replicas < 1) replicas = 1;
+    if (tiers == 0 || (replicas < 32 && ((tiers >> (replicas - 1)) & 1) != 0)) return true;
+    api_fail(c, JS_NO_LIMITS, "");
+    return false;
+}
+
+bool api_limits_stream(struct api_call *c, struct stream_config *config)
+{
+    int64_t most = c->engine->o.limits.duplicates_ns;
+    char text[100], span[40];
+    if (most <= 0 || config->duplicate_window_ns <= most) return true;
+    if (!asks(c->body, "\"duplicate_window\"")) {
+        config->duplicate_window_ns = most;
+        return true;
+    }
+    size_t bytes = duration_format(most, span, sizeof span);
+    snprintf(text, sizeof text, "duplicates window can not be larger then server limit of %.*s",
+             (int)bytes, span);
+    api_fail(c, JS_STREAM_INVALID_CONFIG, text);
+    return false;
+}

@@ -1,0 +1,310 @@
+/* api_stream.c - STREAM.*: create, update, names, list, info, delete, purge (sections 5, 6). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "store/base/err.h"
+#include "store/base/subject_match.h"
+#include "store/state/stream_rules.h"
+
+#define STREAM_NAMES_PAGE 1024
+#define STREAM_LIST_PAGE 256
+
+/* ---- create, update ---- */
+
+static void stream_created(struct api_call *c, const struct apply_result *r)
+{
+    struct api_answer a;
+    api_begin(c, &a);
+    js_info_stream_members(c->engine, r->stream, &a.j, NULL);
+    if (r->created) json_out_bool(&a.j, "did_create", true);
+    api_end(c, &a);
+}
+
+static void stream_updated(struct api_call *c, const struct apply_result *r)
+{
+    struct api_answer a;
+    api_begin(c, &a);
+    js_info_stream_members(c->engine, r->stream, &a.j, NULL);
+    api_end(c, &a);
+}
+
+static void stream_propose(struct api_call *c,
+                           enum command_type type,
+                           const struct stream_config *config,
+                           bool pedantic)
+{
+    struct writer w;
+    struct json_out j;
+    struct text account = text_of(c->account->account->name);
+    if (!api_limits_tier(c, config->num_replicas)) return;
+    if (!api_alone(c, state_stream_count(c->engine->o.state, account))) return;
+    writer_init(&w, 1024);
+    json_out_init(&j, &w, false);
+    stream_config_encode(config, &j, NULL);
+    struct command_stream command = {.account = account,
+                                     .config = writer_all(&w),
+                                     .pedantic = pedantic,
+                                     .level = stream_rules_level(config)};
+    entry_put_stream(propose_open(c->engine->o.group, w.bytes + command.account.bytes + 64), type,
+                     &command);
+    api_propose(c, type == COMMAND_STREAM_CREATE ? stream_created : stream_updated);
+    writer_free(&w);
+}
+
+/* Placement is ours: what is asked for is stored and shown; it must only be thinkable. */
+static int stream_placeable(const struct api_call *c, const struct stream_config *config)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    if (config->num_replicas <= 1) return 0;
+    if (!engine_clustered(c->engine)) return JS_STREAM_REPLICAS_NOT_SUPPORTED;
+    size_t count = group_members(c->engine->o.group, members, ARRAY_COUNT(members));
+    return (uint64_t)config->num_replicas > count ? JS_CLUSTER_NO_PEERS : 0;
+}
+
+struct stream_extra {
+    bool pedantic;
+};
+static const struct json_in_field stream_extra_fields[] = {
+    JS_FIELD(stream_extra, pedantic, JSON_IN_BOOL)};
+static const struct json_in_table stream_extra_table = JS_TABLE(stream_extra, stream_extra_fields);
+
+/* pedantic stands beside the config's members and isn't one. */
+static bool stream_decode(struct api_call *c, struct stream_config *config, bool *pedantic)
+{
+    struct config_error error;
+    struct text body = c->body;
+    *pedantic = false;
+    if (memmem(body.at, body.bytes, "\"pedantic\"", 10) != NULL) {
+        struct stream_extra extra = {0};
+        struct json_in_result ignored;
+        if (json_in_decode(&c->json, body, &stream_extra_table, &extra, &ignored) == 0)
+            *pedantic = extra.pedantic;
+        body = js_json_without(&c->json, body, "pedantic");
+    }
+    if (*pedantic && !pedantic_stream(c, body)) return false;
+    if ((!c->engine->o.lenient && stream_config_strict(body, &error) != 0) ||
+        stream_config_decode(body, config, &error) != 0) {
+        api_fail(c, error.code, error.detail);
+        return false;
+    }
+    int code =
+        text_equal(config->name, c->tokens[0]) ? stream_placeable(c, config) : JS_STREAM_MISMATCH;
+    if (code == 0 && api_limits_stream(c, config)) return true;
+    stream_config_free(config);
+    if (code != 0) api_fail(c, code, "no suitable peers for placement");
+    return false;
+}
+
+void api_stream_create(struct api_call *c)
+{
+    struct stream_config config;
+    bool pedantic;
+    if (!stream_decode(c, &config, &pedantic)) return;
+    stream_propose(c, COMMAND_STREAM_CREATE, &config, pedantic);
+    stream_config_free(&config);
+}
+
+/* Sparse updates are common: no number of replicas means the one it has, not one. */
+static bool replicas_absent(struct text body)
+{
+    const char *at = memmem(body.at, body.bytes, "\"num_replicas\":", 15);
+    if (at == NULL) return true;
+    const char *end = body.at + body.bytes;
+    for (at += 15; at < end && *at == ' '; at++) {
+    }
+    return at < end && *at == '0';
+}
+
+void api_stream_update(struct api_call *c)
+{
+    struct stream_config config;
+    bool pedantic;
+    if (!stream_decode(c, &config, &pedantic)) return;
+    struct stream *s =
+        state_stream(c->engine->o.state, text_of(c->account->account->name), c->tokens[0]);
+    if (s == NULL) {
+        stream_config_free(&config);
+        api_fail(c, JS_STREAM_NOT_FOUND, "");
+        return;
+    }
+    if (replicas_absent(c->body)) config.num_replicas = s->config.num_replicas;
+    stream_propose(c, COMMAND_STREAM_UPDATE, &config, pedantic);
+    stream_config_free(&config);
+}
+
+/* ---- names, list ---- */
+
+struct stream_page {
+    uint64_t offset;
+    struct text subject;
+};
+static const struct json_in_field stream_page_fields[] = {
+    JS_FIELD(stream_page, offset, JSON_IN_U64),
+    JS_FIELD(stream_page, subject, JSON_IN_TEXT),
+};
+static const struct json_in_table stream_page_table = JS_TABLE(stream_page, stream_page_fields);
+
+static bool stream_wanted(const struct stream *s, struct text filter)
+{
+    if (filter.bytes == 0) return true;
+    for (size_t i = 0; i < s->config.subject_count; i++) {
+        if (subject_overlap(s->config.subjects[i], filter)) return true;
+    }
+    return false;
+}
+
+/* The next one from *at on; *at goes behind it. */
+static struct stream *stream_next(struct api_call *c, size_t *at, struct text filter)
+{
+    struct text account = text_of(c->account->account->name);
+    struct stream *s;
+    do {
+        s = state_stream_nth(c->engine->o.state, account, (*at)++);
+        c->engine->worked += JS_LOOK_BYTES;
+    } while (s != NULL && !stream_wanted(s, filter));
+    return s;
+}
+
+static void stream_rows(struct api_call *c,
+                        struct json_out *j,
+                        struct text filter,
+                        uint64_t offset,
+                        uint64_t end,
+                        bool names)
+{
+    size_t at = 0;
+    json_out_array(j, "streams");
+    for (uint64_t nth = 0; nth < end; nth++) {
+        struct stream *s = stream_next(c, &at, filter);
+        if (nth < offset) continue;
+        if (names) {
+            json_out_text(j, NULL, s->config.name);
+        } else {
+            js_info_stream(c->engine, s, j, NULL);
+        }
+    }
+    json_out_array_end(j);
+}
+
+static void stream_pages(struct api_call *c, uint64_t limit, bool names)
+{
+    struct stream_page page = {0};
+    struct api_answer a;
+    if (!api_decode(c, &stream_page_table, &page)) return;
+    uint64_t total = 0;
+    size_t at = 0;
+    while (stream_next(c, &at, page.subject) != NULL)
+        total++;
+    api_begin(c, &a);
+    uint64_t offset = api_page(&a, total, page.offset, limit);
+    uint64_t end = offset + limit < total ? offset + limit : total;
+    if (names && offset == total) {
+        json_out_null(&a.j, "streams"); /* clients take a list for one that names a stream */
+    } else {
+        stream_rows(c, &a.j, page.subject, offset, end, names);
+    }
+    api_end(c, &a);
+}
+
+void api_stream_names(struct api_call *c)
+{
+    stream_pages(c, STREAM_NAMES_PAGE, true);
+}
+void api_stream_list(struct api_call *c)
+{
+    stream_pages(c, STREAM_LIST_PAGE, false);
+}
+
+/* ---- info ---- */
+
+struct stream_info_body {
+    uint64_t offset;
+    bool deleted_details;
+    struct text subjects_filter;
+};
+static const struct json_in_field stream_info_fields[] = {
+    JS_FIELD(stream_info_body, offset, JSON_IN_U64),
+    JS_FIELD(stream_info_body, deleted_details, JSON_IN_BOOL),
+    JS_FIELD(stream_info_body, subjects_filter, JSON_IN_TEXT),
+};
+static const struct json_in_table stream_info_table =
+    JS_TABLE(stream_info_body, stream_info_fields);
+
+void api_stream_info(struct api_call *c)
+{
+    struct stream_info_body b = {0};
+    struct api_answer a;
+    if (!api_decode(c, &stream_info_table, &b)) return;
+    struct js_info_subjects *subjects = &c->keep.subjects;
+    struct js_info_state how = {
+        .deleted = b.deleted_details, .subjects = subjects, .offset = b.offset};
+    if (b.subjects_filter.bytes != 0 &&
+        !js_info_subjects(subjects, &c->read, c->stream, b.subjects_filter, b.offset))
+        return;
+    api_begin(c, &a);
+    js_info_stream_members(c->engine, c->stream, &a.j, &how);
+    api_end(c, &a);
+}
+
+/* ---- delete, purge ---- */
+
+void api_stream_delete(struct api_call *c)
+{
+    struct command_stream_delete d = {.stream = c->stream->id};
+    entry_put_stream_delete(propose_open(c->engine->o.group, 64), &d);
+    api_propose(c, NULL);
+}
+
+struct stream_purge_body {
+    struct text filter;
+    uint64_t seq, keep;
+};
+static const struct json_in_field stream_purge_fields[] = {
+    JS_FIELD(stream_purge_body, filter, JSON_IN_TEXT),
+    JS_FIELD(stream_purge_body, seq, JSON_IN_U64),
+    JS_FIELD(stream_purge_body, keep, JSON_IN_U64),
+};
+static const struct json_in_table stream_purge_table =
+    JS_TABLE(stream_purge_body, stream_purge_fields);
+
+static void stream_purged(struct api_call *c, const struct apply_result *r);
+
+static void stream_purge_propose(struct api_call *c)
+{
+    const struct command_purge *p = &c->keep.purge;
+    entry_put_purge(propose_open(c->engine->o.group, 96 + p->filter.bytes), p);
+    api_propose(c, stream_purged);
+}
+
+/* A large purge takes several commands, so that no entry takes long; the answer is for all. */
+static void stream_purged(struct api_call *c, const struct apply_result *r)
+{
+    struct api_answer a;
+    struct command_purge *p = &c->keep.purge;
+    c->keep.purged += r->count;
+    if (r->rest.from != 0) {
+        p->from = r->rest.from;
+        p->below = r->rest.below;
+        p->left = r->rest.left;
+        stream_purge_propose(c);
+        return;
+    }
+    api_begin(c, &a);
+    json_out_bool(&a.j, "success", true);
+    json_out_u64(&a.j, "purged", c->keep.purged);
+    api_end(c, &a);
+}
+
+void api_stream_purge(struct api_call *c)
+{
+    struct stream_purge_body b = {0};
+    if (!api_decode(c, &stream_purge_table, &b)) return;
+    if ((b.seq != 0 && b.keep != 0) || b.filter.bytes > LIMIT_SUBJECT_BYTES) {
+        api_fail(c, JS_BAD_REQUEST, "");
+        return;
+    }
+    c->keep.purge = (struct command_purge){
+        .stream = c->stream->id, .filter = b.filter, .below = b.seq, .keep = b.keep};
+    stream_purge_propose(c);
+}

@@ -1,0 +1,502 @@
+/* direct.c - DIRECT.GET: messages of a stream as messages (section 10).
+ *
+ * Any node answers from its own state after a linearizable read, which all requests of a turn
+ * share. A batch ends with a status that says where to go on. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/core/subject.h"
+#include "broker/js/api/api.h"
+#include "broker/js/codec/duration.h"
+#include "broker/js/api/message_find.h"
+#include "broker/js/stream/publish_headers.h"
+#include "store/base/err.h"
+
+#define DIRECT_BATCH_BYTES                                                                         \
+    MIB(8) /* of one answer without max_bytes: well below a connection's max_pending */
+#define DIRECT_MULTI_MAX 1024
+
+struct direct_call {
+    struct js_read read;
+    struct js_account *account;
+    struct account *reply_account;
+    struct text stream, subject, reply, body;
+    /* A batch that is under way: it goes on when a block is read, or in the next turn. */
+    bool begun;
+    struct store_span uncounted; /* what pending has still to be corrected by */
+    uint64_t sent, pending, bytes;
+    stream_seq last;
+    struct subject_list subjects; /* of whom the last is wanted, if that takes more than a turn, */
+    stream_seq up_to;             /* as of its beginning */
+    struct direct_found {
+        stream_seq *seqs;
+        size_t count, max, looked; /* at so many of the subjects */
+        stream_seq upto;           /* the next one's isn't above; 0: not known yet */
+        bool any, complete;
+    } found;
+};
+/* One answer being sent. */
+struct direct_answer {
+    struct direct_call *call;
+    struct stream *stream;
+    struct message_want want;
+    struct store_cursor cursor;
+    struct writer header;
+    uint64_t pending, bytes;
+    stream_seq last;
+    bool batch, unreadable;
+    bool waits; /* its subjects aren't all found: it is done again */
+    int later; /* E_BUSY, E_AGAIN: it goes on later; else 0 */
+};
+
+/* ---- headers ---- */
+
+static void put_text(struct writer *w, const char *z)
+{
+    writer_put(w, z, strlen(z));
+}
+static void put_number(struct writer *w, const char *key, uint64_t v)
+{
+    char digits[20];
+    put_text(w, key);
+    writer_put(w, digits, duration_put_u64(digits, v));
+    put_text(w, "\r\n");
+}
+static void put_time(struct writer *w, int64_t ns)
+{
+    char room[64];
+    struct writer t = writer_over(room, sizeof room);
+    struct json_out j;
+    json_out_init(&j, &t, false);
+    json_out_time(&j, NULL, ns);
+    put_text(w, "Nats-Time-Stamp: ");
+    writer_put(w, room + 1, t.bytes - 2); /* without its quotes */
+    put_text(w, "\r\n");
+}
+
+static void direct_status(struct direct_call *d, const char *status)
+{
+    char header[300];
+    int n = snprintf(header, sizeof header, "NATS/1.0 %s\r\n\r\n", status);
+    (void)engine_send(d->account->engine, d->reply_account, d->reply, (struct text){0},
+                      (struct text){header, (size_t)n}, (struct text){0});
+}
+
+/* The stored headers, then where the message comes from. */
+static void direct_header(struct direct_answer *a, const struct store_msg *m)
+{
+    struct writer *w = &a->header;
+    w->bytes = 0;
+    if (m->header.bytes > 2) {
+        writer_put(w, m->header.at, m->header.bytes - 2);
+    } else {
+        put_text(w, "NATS/1.0\r\n");
+    }
+    put_text(w, "Nats-Stream: ");
+    writer_put(w, a->stream->config.name.at, a->stream->config.name.bytes);
+    put_text(w, "\r\nNats-Subject: ");
+    writer_put(w, m->subject.at, m->subject.bytes);
+    put_text(w, "\r\n");
+    put_number(w, "Nats-Sequence: ", m->seq);
+    put_time(w, m->time_ns);
+    if (a->batch) {
+        put_number(w, "Nats-Num-Pending: ", a->pending);
+        put_number(w, "Nats-Last-Sequence: ", a->last);
+    }
+    put_text(w, "\r\n");
+}
+
+static void direct_send(struct direct_answer *a, const struct store_msg *m)
+{
+    struct direct_call *d = a->call;
+    if (a->batch && a->pending != 0) a->pending--;
+    bool bare = a->want.no_headers && a->want.multi_last.count == 0; /* as other servers do it */
+    struct text header = {0};
+    if (!bare) {
+        direct_header(a, m);
+        header = writer_all(&a->header);
+    }
+    a->bytes += m->subject.bytes + m->header.bytes + m->body.bytes; /* as stored */
+    a->last = m->seq;
+    (void)engine_send(d->account->engine, d->reply_account, d->reply, (struct text){0}, header,
+                      m->body);
+}
+
+static void direct_end(struct direct_answer *a, stream_seq up_to)
+{
+    char status[200];
+    int n = snprintf(status, sizeof status,
+                     "204 EOB\r\nNats-Num-Pending: %llu\r\nNats-Last-Sequence: %llu",
+                     (unsigned long long)a->pending, (unsigned long long)a->last);
+    if (up_to != 0)
+        snprintf(status + n, sizeof status - (size_t)n, "\r\nNats-UpTo-Sequence: %llu",
+                 (unsigned long long)up_to);
+    direct_status(a->call, status);
+}
+
+static bool direct_full(const struct direct_answer *a)
+{
+    uint64_t max = a->want.max_bytes != 0 ? a->want.max_bytes : DIRECT_BATCH_BYTES;
+    return a->bytes >= max;
+}
+
+/* ---- one, a batch ---- */
+
+/* Damaged: never as if it were absent. What was sent already is an answer whose end says where to
+ * go on; else the whole request is done again later. False: rc is no such error. */
+static bool direct_unreadable(struct direct_answer *a, int rc)
+{
+    if (rc == 0 || rc == E_NOTFOUND) return false;
+    if (rc == E_BUSY || rc == E_AGAIN) a->later = rc;
+    a->unreadable = a->later == 0;
+    return true;
+}
+
+static void direct_one(struct direct_answer *a)
+{
+    struct store_msg m;
+    int rc = message_find(a->stream, &a->want, &a->call->read.resume, &a->cursor, &m);
+    if (rc == 0) {
+        direct_send(a, &m);
+    } else if (!direct_unreadable(a, rc)) {
+        direct_status(a->call, "404 Message Not Found");
+    }
+}
+
+/* Where many messages must be read to know how many match, each turn reads a part. */
+static int batch_count(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    struct store_stream *ss = a->stream->store;
+    struct store_span *rest = &d->uncounted, part = *rest;
+    uint64_t most = store_count_part(ss), count;
+    if (rest->from >= rest->to) return 0;
+    if (part.to - part.from > most) part.to = part.from + most;
+    int rc = store_count_span(ss, part, &a->want.next_by, 1, &count);
+    if (rc != 0) return rc;
+    a->pending += part.from < d->read.resume ? -count : count;
+    rest->from = part.to;
+    return rest->from < rest->to ? E_AGAIN : 0;
+}
+
+/* Where a batch begins, and how much of it there is. */
+static int batch_begin(struct direct_answer *a)
+{
+    const struct message_want *w = &a->want;
+    struct direct_call *d = a->call;
+    stream_seq from = w->seq;
+    int rc = 0;
+    if (d->begun) return batch_count(a);
+    if (w->start_ns != MESSAGE_NO_TIME) rc = store_seq_at(a->stream->store, w->start_ns, &from);
+    if (from == 0) from = 1;
+    d->read.resume = from;
+    if (rc == 0)
+        rc = store_count_some(a->stream->store, from, &w->next_by, w->next_by.bytes != 0 ? 1 : 0,
+                              store_count_part(a->stream->store), &a->pending, &d->uncounted);
+    d->begun = rc == 0;
+    return rc != 0 ? rc : batch_count(a);
+}
+
+static int batch_send(struct direct_answer *a)
+{
+    const struct message_want *w = &a->want;
+    struct direct_call *d = a->call;
+    uint64_t begun_at = a->bytes;
+    struct store_msg m;
+    while (d->sent < w->batch && !direct_full(a)) {
+        stream_seq from = d->read.resume;
+        int rc = message_next(a->stream, &d->read.resume, w->next_by, &a->cursor, &m);
+        if (rc == E_BUSY && d->read.resume > from) a->cursor.tries = 1;
+        if (rc != 0) return rc;
+        d->read.resume = m.seq + 1;
+        direct_send(a, &m);
+        d->sent++;
+        if (a->bytes - begun_at > JS_TURN_BYTES) return E_AGAIN;
+    }
+    return 0;
+}
+
+/* An answer of several messages goes on where it was. */
+static void direct_resume(struct direct_answer *a)
+{
+    const struct direct_call *d = a->call;
+    a->batch = true;
+    a->pending = d->pending;
+    a->bytes = d->bytes;
+    a->last = d->last;
+}
+
+static void direct_pause(const struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    d->pending = a->pending;
+    d->bytes = a->bytes;
+    d->last = a->last;
+}
+
+static void direct_batch(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    direct_resume(a);
+    int rc = batch_begin(a);
+    if (rc == 0) rc = batch_send(a);
+    direct_pause(a);
+    bool later = rc == E_BUSY || rc == E_AGAIN;
+    if ((d->sent == 0 || later) && direct_unreadable(a, rc)) return;
+    if (d->sent == 0) {
+        direct_status(d, "404 Message Not Found");
+        return;
+    }
+    direct_end(a, 0);
+}
+
+/* ---- the last of each of several subjects ---- */
+
+static void found_add(struct direct_found *f, stream_seq seq)
+{
+    if (f->count == f->max) {
+        f->max = f->max == 0 ? 64 : f->max * 2;
+        f->seqs = check_realloc(f->seqs, f->max * sizeof *f->seqs);
+    }
+    f->seqs[f->count++] = seq;
+}
+
+/* Who named no end gets what is newest now: a key that changed while others were looked for may
+ * have nothing older, and was never gone. */
+static int found_subject(struct direct_answer *a, struct text subject)
+{
+    const struct message_want *w = &a->want;
+    struct direct_call *d = a->call;
+    struct store_subject row;
+    struct store_msg m;
+    if (d->up_to == 0 || store_subject_get(a->stream->store, subject, &row) != 0) return 0;
+    if (row.last <= d->up_to || (w->up_to_seq == 0 && w->up_to_ns == MESSAGE_NO_TIME)) {
+        found_add(&d->found, row.last);
+        return 0;
+    }
+    stream_seq upto = d->found.upto != 0 ? d->found.upto : d->up_to;
+    int rc = store_last(a->stream->store, subject, upto, &a->cursor, &m);
+    d->found.upto = rc == E_BUSY ? a->cursor.upto : 0;
+    if (rc == 0) found_add(&d->found, m.seq);
+    return rc == E_NOTFOUND ? 0 : rc;
+}
+
+static int seq_compare(const void *a, const void *b)
+{
+    stream_seq x = *(const stream_seq *)a, y = *(const stream_seq *)b;
+    return x < y ? -1 : x > y;
+}
+
+/* Ascending, each once, from where the client goes on. */
+static void found_order(struct direct_found *f, stream_seq from)
+{
+    size_t kept = 0;
+    if (f->count != 0) qsort(f->seqs, f->count, sizeof *f->seqs, seq_compare);
+    for (size_t i = 0; i < f->count; i++) {
+        if (f->seqs[i] < from || (kept != 0 && f->seqs[kept - 1] == f->seqs[i])) continue;
+        f->seqs[kept++] = f->seqs[i];
+    }
+    f->count = kept;
+}
+
+/* What was stored at up_to_time itself is behind it. */
+static int multi_up_to(const struct direct_answer *a, stream_seq *up_to)
+{
+    stream_seq behind;
+    *up_to = stream_counts(a->stream).last;
+    if (a->want.up_to_seq != 0 && a->want.up_to_seq < *up_to) *up_to = a->want.up_to_seq;
+    if (a->want.up_to_seq != 0 || a->want.up_to_ns == MESSAGE_NO_TIME) return 0;
+    int rc = store_seq_at(a->stream->store, a->want.up_to_ns, &behind);
+    *up_to = behind == 0 ? 0 : behind - 1;
+    return rc;
+}
+
+static int multi_find(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    struct direct_found *f = &d->found;
+    const struct subject_list *l = &d->subjects;
+    if (f->complete) return 0;
+    for (; f->looked < l->count && l->count <= l->most; f->looked++) {
+        int rc = found_subject(a, text_of(l->all[f->looked].name));
+        if (rc != 0) return rc;
+    }
+    f->any = f->count != 0; /* also below where the client goes on: its pages have an end */
+    found_order(f, a->want.seq);
+    d->pending = f->count;
+    f->complete = true;
+    return 0;
+}
+
+static int multi_send(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    const struct direct_found *f = &d->found;
+    uint64_t most = a->want.batch != 0 && a->want.batch < f->count ? a->want.batch : f->count;
+    uint64_t begun_at = a->bytes;
+    while (d->sent < most && !direct_full(a)) {
+        struct store_msg m;
+        if (a->bytes - begun_at > JS_TURN_BYTES) return E_AGAIN;
+        int rc = store_get(a->stream->store, f->seqs[d->sent], &a->cursor, &m);
+        if (rc != 0 && rc != E_NOTFOUND) return rc;
+        if (rc == 0) direct_send(a, &m);
+        d->sent++;
+    }
+    return 0;
+}
+
+static void multi_answer(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    direct_resume(a);
+    int rc = multi_send(a);
+    direct_pause(a);
+    bool later = rc == E_BUSY || rc == E_AGAIN;
+    if ((d->bytes == 0 || later) && direct_unreadable(a, rc)) return;
+    direct_end(a, d->up_to);
+}
+
+static void direct_multi(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    struct subject_list *l = &d->subjects;
+    const struct json_in_list *filters = &a->want.multi_last;
+    int rc = d->begun ? 0 : multi_up_to(a, &d->up_to);
+    if (direct_unreadable(a, rc)) return;
+    d->begun = true;
+    l->most = 2 * DIRECT_MULTI_MAX;
+    if (l->stream != a->stream->id) { /* it begins, or another one has its name now */
+        d->found.count = d->found.looked = d->sent = 0;
+        d->found.upto = 0;
+        d->found.complete = false;
+    }
+    a->waits = !subject_list_find(l, &d->read, a->stream, filters->at, filters->count);
+    if (a->waits || direct_unreadable(a, multi_find(a))) return;
+    if (d->found.count > DIRECT_MULTI_MAX || l->count > l->most)
+        direct_status(d, "413 Too Many Results");
+    else if (d->found.any)
+        multi_answer(a);
+    else
+        direct_status(d, "404 No Results");
+}
+
+/* ---- a request ---- */
+
+/* 0: answered. E_BUSY, E_AGAIN: it goes on later. E_CORRUPT: a message can't be read, and nothing
+ * was sent. */
+static int direct_answer(struct direct_call *d, struct stream *s)
+{
+    struct direct_answer a = {.call = d, .stream = s, .want = MESSAGE_WANT_NOTHING};
+    struct arena j = {0};
+    struct json_in_result result = {0};
+    const char *refused = NULL;
+    writer_init(&a.header, 512);
+    a.cursor.patient = true;
+    a.cursor.tries = d->read.block_tries;
+    if (d->body.bytes != 0 &&
+        json_in_decode(&j, d->body, &message_want_table, &a.want, &result) != 0) {
+        refused = "408 Malformed Request";
+    } else if (d->subject.bytes != 0) {
+        if (!message_want_empty(&a.want)) refused = "408 Bad Request";
+        a.want.last_by = d->subject;
+    }
+    if (refused == NULL && message_want_empty(&a.want)) refused = "408 Empty Request";
+    if (refused == NULL && !message_want_valid(&a.want)) refused = "408 Bad Request";
+    if (refused != NULL) {
+        direct_status(d, refused);
+    } else if (a.want.multi_last.count != 0) {
+        direct_multi(&a);
+    } else {
+        d->account->engine->worked += message_cost(s, &a.want);
+        if (a.want.batch != 0)
+            direct_batch(&a);
+        else
+            direct_one(&a);
+    }
+    if (a.later == E_BUSY) unreadable_read(d->account->engine, &d->read, &a.cursor);
+    if (a.later == E_AGAIN) engine_read_later(d->account->engine, &d->read);
+    store_cursor_close(&a.cursor);
+    writer_free(&a.header);
+    arena_free(&j);
+    if (a.waits) return E_AGAIN;
+    return a.unreadable ? E_CORRUPT : a.later;
+}
+
+/* A mirror may answer for its origin, also when that is gone or doesn't answer itself. */
+static struct stream *direct_mirror(struct js_account *ja, struct text origin)
+{
+    struct text account = text_of(ja->account->name);
+    struct stream *s;
+    for (size_t i = 0; (s = state_stream_nth(ja->engine->o.state, account, i)) != NULL; i++) {
+        if (s->config.mirror_direct && s->config.mirror_count != 0 &&
+            s->config.mirror->external_count == 0 && text_equal(s->config.mirror->name, origin))
+            return s;
+    }
+    return NULL;
+}
+
+static struct stream *direct_stream(struct js_account *ja, struct text name)
+{
+    struct stream *s = state_stream(ja->engine->o.state, text_of(ja->account->name), name);
+    if (s != NULL && (s->config.allow_direct || s->config.mirror_direct)) return s;
+    bool any = ja->engine->copiers != 0 || ja->engine->copy_stale;
+    return any ? direct_mirror(ja, name) : NULL;
+}
+
+static void direct_read_done(struct js_read *r)
+{
+    struct direct_call *d = CONTAINER_OF(r, struct direct_call, read);
+    if (d->account->engine->started) {
+        struct stream *s = direct_stream(d->account, d->stream);
+        if (s == NULL) {
+            direct_status(d, "503");
+        } else {
+            int rc = direct_answer(d, s);
+            if (rc == E_BUSY || rc == E_AGAIN) return;
+            if (rc != 0 && unreadable_wait(d->account->engine, r)) return;
+            if (rc != 0) direct_status(d, "500 Message Unreadable");
+        }
+    }
+    subject_list_free(&d->subjects);
+    free(d->found.seqs);
+    engine_read_end(r);
+    free(d);
+}
+
+static struct text copied(char **at, struct text t)
+{
+    struct text out = {.at = *at, .bytes = t.bytes};
+    if (t.bytes != 0) memcpy(*at, t.at, t.bytes);
+    *at += t.bytes;
+    return out;
+}
+
+bool direct_deliver(struct js_account *ja, const struct message *m, struct text rest)
+{
+    struct text name;
+    if (!subject_token(&rest, &name) || direct_stream(ja, name) == NULL) return false;
+    if (m->reply.bytes == 0 || engine_read_full(ja)) return true;
+    size_t bytes = name.bytes + rest.bytes + m->reply.bytes + m->body.bytes + 1;
+    struct direct_call *d = check_alloc(sizeof *d + bytes);
+    char *at = (char *)(d + 1);
+    d->account = ja;
+    d->reply_account = m->account;
+    d->stream = copied(&at, name);
+    d->subject = copied(&at, rest);
+    d->reply = copied(&at, m->reply);
+    d->body = copied(&at, m->body);
+    d->read.done = direct_read_done;
+    d->read.bytes = sizeof *d + bytes;
+    if (m->header.bytes != 0) {
+        struct publish_headers h;
+        publish_headers_parse(m->header, &h);
+        if (h.api_level_given && h.api_level > JS_API_LEVEL) {
+            direct_status(d, "412 Required Api Level");
+            free(d);
+            return true;
+        }
+    }
+    engine_read(ja, &d->read);
+    return true;
+}

@@ -1,0 +1,375 @@
+/* js_info.c - StreamInfo and ConsumerInfo (6.5, 8.5), cluster members (16.4). */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "broker/js/consumer/deliver.h"
+
+#define INFO_SUBJECTS_PAGE 100000
+#define INFO_SUBJECTS_PART 4096 /* put in order in one turn: 2 to 3 ms */
+#define INFO_DELETED_MAX 100000
+
+/* ---- cluster ---- */
+
+void js_info_peer_id(const char *name, char *out)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    uint64_t hash = map_hash(0, text_of(name));
+    for (size_t i = 0; i < 8; i++) {
+        out[i] = digits[hash % 62];
+        hash /= 62;
+    }
+    out[8] = '\0';
+}
+
+static const struct group_peer_status *
+info_status(const struct group_peer_status *peers, size_t count, node_id id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (peers[i].id == id) return &peers[i];
+    }
+    return NULL;
+}
+
+/* Only the leader knows how far the others are; a follower tells who is connected. */
+static void info_replica(struct engine *e,
+                         const struct group_member *m,
+                         const struct group_peer_status *status,
+                         struct json_out *j)
+{
+    char id[9];
+    log_index committed = group_committed(e->o.group);
+    const struct cluster_peer *peer = m->id == e->o.self ? NULL : cluster_peer(e->o.cluster, m->id);
+    bool up = m->id == e->o.self || (peer != NULL && peer->up);
+    bool current = up;
+    uint64_t lag = 0, silent = cluster_silent_ns(e->o.cluster, m->id);
+    if (status != NULL) {
+        up = status->up;
+        lag = status->match < committed ? committed - status->match : 0;
+        silent = status->silent_ns;
+        current = up && lag < 1024;
+    }
+    json_out_object(j, NULL);
+    json_out_string(j, "name", m->name);
+    json_out_bool(j, "current", current && !m->waits);
+    if (!up) json_out_bool(j, "offline", true);
+    json_out_u64(j, "active", silent);
+    if (lag != 0) json_out_u64(j, "lag", lag);
+    js_info_peer_id(m->name, id);
+    json_out_string(j, "peer", id);
+    json_out_object_end(j);
+}
+
+/* Everything is replicated by one group, beside the accounts' own traffic. */
+static void info_group(struct engine *e, struct json_out *j)
+{
+    const struct account *system = accounts_system(e->o.accounts);
+    json_out_string(j, "raft_group", "_meta_");
+    if (e->leader != 0) json_out_time(j, "leader_since", e->led_since_ns);
+    json_out_bool(j, "system_account", true);
+    if (system != NULL) json_out_string(j, "traffic_account", system->name);
+}
+
+static bool info_named(const struct engine *e)
+{
+    return e->o.cluster_name != NULL && e->o.cluster_name[0] != '\0';
+}
+
+static void info_cluster(struct engine *e, struct json_out *j)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    struct group_peer_status peers[LIMIT_VOTERS * 2];
+    json_out_object(j, "cluster");
+    if (info_named(e)) json_out_string(j, "name", e->o.cluster_name);
+    if (e->o.cluster == NULL) {
+        json_out_string(j, "leader", e->o.server_name);
+        json_out_object_end(j);
+        return;
+    }
+    info_group(e, j);
+    size_t count = group_members(e->o.group, members, ARRAY_COUNT(members));
+    size_t known = e->leads ? group_peers(e->o.group, peers, ARRAY_COUNT(peers)) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id == e->leader && e->leader != 0)
+            json_out_string(j, "leader", members[i].name);
+    }
+    json_out_array(j, "replicas");
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id != e->leader || e->leader == 0)
+            info_replica(e, &members[i], info_status(peers, known, members[i].id), j);
+    }
+    json_out_array_end(j);
+    json_out_object_end(j);
+}
+
+/* ---- stream ---- */
+
+struct info_deleted {
+    struct json_out *j;
+    uint64_t count;
+};
+static void info_deleted(void *ctx, stream_seq seq)
+{
+    struct info_deleted *d = ctx;
+    if (d->count++ < INFO_DELETED_MAX) json_out_u64(d->j, NULL, seq);
+}
+
+void js_info_subjects_free(struct js_info_subjects *i)
+{
+    subject_list_free(&i->list);
+    writer_free(&i->page);
+    *i = (struct js_info_subjects){0};
+}
+
+bool js_info_subjects(struct js_info_subjects *i,
+                      struct js_read *r,
+                      struct stream *s,
+                      struct text filter,
+                      uint64_t offset)
+{
+    if (i->list.stream != s->id) js_info_subjects_free(i); /* another one has its name now */
+    if (!subject_list_find(&i->list, r, s, &filter, 1)) return false;
+    if (i->page.base == NULL) {
+        writer_init(&i->page, 1024);
+        json_out_init(&i->json, &i->page, false);
+        json_out_object(&i->json, NULL);
+    }
+    for (size_t n = 0; n < INFO_SUBJECTS_PART; n++) {
+        const struct subject_listed *next = subject_list_next(&i->list);
+        if (next == NULL) {
+            json_out_object_end(&i->json);
+            return true;
+        }
+        uint64_t nth = i->total++;
+        if (nth >= offset && nth - offset < INFO_SUBJECTS_PAGE)
+            json_out_u64(&i->json, next->name, next->count);
+    }
+    engine_read_later(r->account->engine, r);
+    return false;
+}
+
+static uint64_t info_consumers(const struct stream *s)
+{
+    uint64_t n = s->consumers.count;
+    LIST_FOREACH (each, &s->locals) {
+        n++;
+    }
+    return n;
+}
+
+static void info_state(struct stream *s, struct json_out *j, const struct js_info_state *how)
+{
+    struct store_counts c = stream_counts(s);
+    uint64_t span = c.msgs == 0 ? 0 : c.last - c.first + 1;
+    json_out_object(j, "state");
+    json_out_u64(j, "messages", c.msgs);
+    json_out_u64(j, "bytes", c.bytes);
+    json_out_u64(j, "first_seq", c.last == 0 ? 0 : c.first);
+    json_out_time(j, "first_ts", c.msgs == 0 ? INT64_MIN : c.first_ns);
+    json_out_u64(j, "last_seq", c.last);
+    json_out_time(j, "last_ts", c.last_ns == 0 ? INT64_MIN : c.last_ns);
+    if (c.subjects != 0) json_out_u64(j, "num_subjects", c.subjects);
+    if (how != NULL && how->subjects->total > how->offset)
+        json_out_raw(j, "subjects", writer_all(&how->subjects->page));
+    if (span > c.msgs) json_out_u64(j, "num_deleted", span - c.msgs);
+    if (how != NULL && how->deleted && span > c.msgs) {
+        struct info_deleted d = {.j = j};
+        json_out_array(j, "deleted");
+        (void)store_deleted(s->store, info_deleted, &d);
+        json_out_array_end(j);
+    }
+    json_out_u64(j, "consumer_count", info_consumers(s));
+    json_out_object_end(j);
+}
+
+/* ---- mirror, sources, alternates ---- */
+
+/* Nanoseconds since something was heard of it, -1: nothing ever. A nats-server hears heartbeats
+ * also while nothing is published, and checks raise an alarm when they stay away; here the source
+ * is at hand. 0 would read as never. */
+static int64_t
+info_source_silent(struct engine *e, const struct stream_source_info *info, const char *refused)
+{
+    int64_t silent = engine_now(e) - info->active_ns;
+    if (info->found && refused == NULL && info->lag == 0) return 1;
+    if (info->active_ns == 0) return -1;
+    return silent > 0 ? silent : 1;
+}
+
+static void
+info_source(struct engine *e, struct stream *s, size_t i, struct json_out *j, const char *key)
+{
+    const struct js_stream *js = s->engine;
+    struct stream_source_info info = copy_info(js, i);
+    const struct stream_source *c = info.config;
+    const char *refused = copy_refused(js, i);
+    json_out_object(j, key);
+    json_out_text(j, "name", c->name);
+    if (c->external_count != 0) {
+        json_out_object(j, "external");
+        json_out_text(j, "api", c->external->api);
+        json_out_text(j, "deliver", c->external->deliver);
+        json_out_object_end(j);
+    }
+    json_out_u64(j, "lag", info.lag);
+    json_out_i64(j, "active", info_source_silent(e, &info, refused));
+    if (c->filter_subject.bytes != 0) json_out_text(j, "filter_subject", c->filter_subject);
+    if (c->transform_count != 0) json_out_array(j, "subject_transforms");
+    for (size_t k = 0; k < c->transform_count; k++) {
+        json_out_object(j, NULL);
+        json_out_text(j, "src", c->transforms[k].src);
+        json_out_text(j, "dest", c->transforms[k].dest);
+        json_out_object_end(j);
+    }
+    if (c->transform_count != 0) json_out_array_end(j);
+    if (refused != NULL)
+        api_error(j, JS_STREAM_INVALID_CONFIG, refused);
+    else if (!info.found)
+        api_error(j, JS_STREAM_NOT_FOUND, "");
+    json_out_object_end(j);
+}
+
+static void info_sources(struct engine *e, struct stream *s, struct json_out *j)
+{
+    if (s->config.mirror_count != 0) info_source(e, s, 0, j, "mirror");
+    if (s->config.source_count == 0) return;
+    json_out_array(j, "sources");
+    for (size_t i = 0; i < s->config.source_count; i++)
+        info_source(e, s, i, j, NULL);
+    json_out_array_end(j);
+}
+
+static bool info_mirrors(const struct stream *s, struct text name)
+{
+    return s->config.mirror_count != 0 && s->config.mirror->external_count == 0 &&
+           text_equal(s->config.mirror->name, name);
+}
+
+static void info_alternate(struct engine *e, const struct stream *s, struct json_out *j)
+{
+    json_out_object(j, NULL);
+    json_out_text(j, "name", s->config.name);
+    if (e->o.domain != NULL && e->o.domain[0] != '\0') json_out_string(j, "domain", e->o.domain);
+    json_out_string(j, "cluster", e->o.cluster_name);
+    json_out_object_end(j);
+}
+
+/* The stream and those that mirror it; only clusters tell. */
+static void info_alternates(struct engine *e, struct stream *s, struct json_out *j)
+{
+    struct stream *origin = s, *at;
+    bool any = false;
+    if ((e->copiers == 0 && !e->copy_stale) || !info_named(e)) return;
+    if (s->config.mirror_count != 0 && s->config.mirror->external_count == 0)
+        origin = state_stream(e->o.state, s->account, s->config.mirror->name);
+    if (origin == NULL) return;
+    for (size_t i = 0; (at = state_stream_nth(e->o.state, s->account, i)) != NULL; i++) {
+        if (!info_mirrors(at, origin->config.name)) continue;
+        if (!any) {
+            json_out_array(j, "alternates");
+            info_alternate(e, origin, j);
+        }
+        any = true;
+        info_alternate(e, at, j);
+    }
+    if (any) json_out_array_end(j);
+}
+
+void js_info_stream_members(struct engine *e,
+                            struct stream *s,
+                            struct json_out *j,
+                            const struct js_info_state *how)
+{
+    stream_config_show(&s->config, j, "config", e->o.version, JS_API_LEVEL);
+    json_out_time(j, "created", s->created_ns);
+    info_state(s, j, how);
+    if (e->o.domain != NULL && e->o.domain[0] != '\0') json_out_string(j, "domain", e->o.domain);
+    if (info_named(e) || how != NULL) info_cluster(e, j);
+    info_sources(e, s, j);
+    if (how != NULL) info_alternates(e, s, j);
+    json_out_time(j, "ts", env_wall_ns(e->o.env));
+    if (how == NULL) return;
+    uint64_t total = how->subjects->total;
+    json_out_u64(j, "total", total);
+    json_out_u64(j, "offset", how->offset < total ? how->offset : total);
+    json_out_u64(j, "limit", total != 0 ? INFO_SUBJECTS_PAGE : 0);
+}
+
+void js_info_alone(struct engine *e, struct json_out *j)
+{
+    if (!info_named(e)) info_cluster(e, j);
+}
+
+void js_info_stream(struct engine *e, struct stream *s, struct json_out *j, const char *key)
+{
+    json_out_object(j, key);
+    js_info_stream_members(e, s, j, NULL);
+    json_out_object_end(j);
+}
+
+/* ---- consumer ---- */
+
+static void
+info_sequence(struct json_out *j, const char *key, uint64_t cseq, uint64_t sseq, int64_t last_ns)
+{
+    json_out_object(j, key);
+    json_out_u64(j, "consumer_seq", cseq);
+    json_out_u64(j, "stream_seq", sseq);
+    if (last_ns != 0) json_out_time(j, "last_active", last_ns);
+    json_out_object_end(j);
+}
+
+/* The leader knows all who wait, another node those of its own clients. */
+static uint64_t info_waiting(const struct js_consumer *jc)
+{
+    if (jc == NULL) return 0;
+    return engine_decides(jc) ? jc->waiting_count : jc->pull_count;
+}
+
+static void info_groups(const struct consumer *c, struct json_out *j)
+{
+    const struct js_consumer *jc = c->engine;
+    json_out_array(j, "priority_groups");
+    for (size_t i = 0; i < c->config.priority_group_count; i++) {
+        json_out_object(j, NULL);
+        json_out_text(j, "group", c->config.priority_groups[i]);
+        if (jc != NULL && jc->pin.id[0] != '\0') {
+            json_out_string(j, "pinned_client_id", jc->pin.id);
+            json_out_time(j, "pinned_ts", jc->pin.since_ns);
+        }
+        json_out_object_end(j);
+    }
+    json_out_array_end(j);
+}
+
+void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j)
+{
+    const struct js_consumer *jc = c->engine;
+    int64_t now = env_wall_ns(e->o.env);
+    json_out_text(j, "stream_name", c->stream->config.name);
+    json_out_text(j, "name", c->name);
+    json_out_time(j, "created", c->created_ns);
+    consumer_config_show(&c->config, j, "config", e->o.version, JS_API_LEVEL);
+    info_sequence(j, "delivered", c->delivered.cseq, c->delivered.sseq, c->delivered.last_ns);
+    info_sequence(j, "ack_floor", c->ack_floor.cseq, c->ack_floor.sseq, c->ack_floor.last_ns);
+    json_out_u64(j, "num_ack_pending", c->pending_count);
+    json_out_u64(j, "num_redelivered", c->redelivered);
+    json_out_u64(j, "num_waiting", info_waiting(jc));
+    json_out_u64(j, "num_pending", consumer_pending_most(c));
+    if (info_named(e)) info_cluster(e, j);
+    if (jc != NULL && push_bound(jc)) json_out_bool(j, "push_bound", true);
+    if (c->config.pause_until_ns > now) {
+        json_out_bool(j, "paused", true);
+        json_out_i64(j, "pause_remaining", c->config.pause_until_ns - now);
+    }
+    if (c->config.priority_group_count != 0) info_groups(c, j);
+    json_out_time(j, "ts", now);
+}
+
+void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, const char *key)
+{
+    json_out_object(j, key);
+    js_info_consumer_members(e, c, j);
+    json_out_object_end(j);
+}

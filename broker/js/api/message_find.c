@@ -1,0 +1,77 @@
+#include "broker/js/api/message_find.h"
+
+#include "broker/js/common/js.h"
+#include "store/base/err.h"
+#include "store/base/subject_match.h"
+
+#define FIND_SCAN 16384 /* messages looked at in one turn; the search continues in the next */
+
+static const struct json_in_field message_want_fields[] = {
+    {"seq", JSON_IN_U64, offsetof(struct message_want, seq), 0, NULL},
+    {"last_by_subj", JSON_IN_TEXT, offsetof(struct message_want, last_by), 0, NULL},
+    {"next_by_subj", JSON_IN_TEXT, offsetof(struct message_want, next_by), 0, NULL},
+    {"start_time", JSON_IN_TIME, offsetof(struct message_want, start_ns), 0, NULL},
+    {"no_hdr", JSON_IN_BOOL, offsetof(struct message_want, no_headers), 0, NULL},
+    {"batch", JSON_IN_U64, offsetof(struct message_want, batch), 0, NULL},
+    {"max_bytes", JSON_IN_U64, offsetof(struct message_want, max_bytes), 0, NULL},
+    {"multi_last", JSON_IN_TEXTS, offsetof(struct message_want, multi_last), 0, NULL},
+    {"up_to_seq", JSON_IN_U64, offsetof(struct message_want, up_to_seq), 0, NULL},
+    {"up_to_time", JSON_IN_TIME, offsetof(struct message_want, up_to_ns), 0, NULL},
+};
+const struct json_in_table message_want_table = JS_TABLE(message_want, message_want_fields);
+
+bool message_want_empty(const struct message_want *w)
+{
+    return w->seq == 0 && w->last_by.bytes == 0 && w->next_by.bytes == 0 &&
+           w->multi_last.count == 0 && w->start_ns == MESSAGE_NO_TIME;
+}
+
+bool message_want_valid(const struct message_want *w)
+{
+    bool timed = w->start_ns != MESSAGE_NO_TIME;
+    if (w->multi_last.count != 0)
+        return w->last_by.bytes == 0 && w->next_by.bytes == 0 && !timed &&
+               (w->up_to_seq == 0 || w->up_to_ns == MESSAGE_NO_TIME);
+    if (w->last_by.bytes != 0)
+        return w->seq == 0 && w->next_by.bytes == 0 && !timed && w->batch == 0;
+    if (timed) return w->seq == 0;
+    return w->seq != 0 || w->next_by.bytes != 0 || w->batch != 0;
+}
+
+uint64_t message_cost(const struct stream *s, const struct message_want *w)
+{
+    struct text filter = w->batch != 0 ? w->next_by : w->last_by;
+    if (filter.bytes == 0 || subject_is_literal(filter)) return 0;
+    return JS_LOOK_BYTES * store_subject_count(s->store);
+}
+
+int message_next(struct stream *s,
+                 stream_seq *from,
+                 struct text filter,
+                 struct store_cursor *c,
+                 struct store_msg *m)
+{
+    return store_next(s->store, from, &filter, filter.bytes != 0 ? 1 : 0, FIND_SCAN, c, m);
+}
+
+int message_find(struct stream *s,
+                 const struct message_want *w,
+                 stream_seq *resume,
+                 struct store_cursor *c,
+                 struct store_msg *m)
+{
+    if (w->last_by.bytes != 0) return store_last(s->store, w->last_by, 0, c, m);
+    stream_seq from = w->seq;
+    bool timed = w->start_ns != MESSAGE_NO_TIME;
+    bool exact = w->next_by.bytes == 0 && w->batch == 0 && !timed;
+    if (exact) return store_get(s->store, w->seq, c, m);
+    if (*resume == 0) {
+        int rc = timed ? store_seq_at(s->store, w->start_ns, &from) : 0;
+        if (rc != 0) return rc;
+        *resume = from == 0 ? 1 : from;
+    }
+    from = *resume;
+    int rc = message_next(s, resume, w->next_by, c, m);
+    if (rc == E_BUSY && *resume > from) c->tries = 1; /* it went on: not in vain */
+    return rc;
+}

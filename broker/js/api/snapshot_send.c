@@ -1,0 +1,312 @@
+/* snapshot_send.c - STREAM.SNAPSHOT: a stream's messages and consumers to a subject, in chunks
+ * (5.3).
+ *
+ * Read from this node's own state after a linearizable read, so any node serves it. Consumers are
+ * noted when it begins and sent behind the messages: what was pending then is delivered again after
+ * a restore, rather than lost. Messages that go meanwhile are left out. The receiver answers each
+ * chunk; at most a window of bytes is unanswered. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/core/subject.h"
+#include "broker/js/api/api.h"
+#include "broker/js/codec/duration.h"
+#include "broker/js/codec/s2_frames.h"
+#include "store/base/err.h"
+#include "store/state/backup.h"
+
+#define CHUNK_BYTES KIB(128)
+#define CHUNK_BYTES_MIN KIB(1)
+#define CHUNK_BYTES_MAX MIB(1)
+#define WINDOW_BYTES MIB(8)
+#define WINDOW_BYTES_MAX MIB(32)
+#define TURN_BYTES MIB(1) /* sent at once; answers bring the next */
+#define FRAME_BYTES KIB(32) /* records are framed when they are so many */
+#define INTEREST_NS (2 * NS_PER_S) /* to listen, for a client that does so after the answer */
+#define LOOK_NS (5 * NS_PER_MS)
+#define SILENT_NS (5 * NS_PER_S)
+#define REPAIR_NS (4 * NS_PER_S) /* less than clients wait */
+#define REPAIR_LOOK_NS (50 * NS_PER_MS)
+#define SNAPSHOT_ID_CHARS 8
+
+struct snapshot {
+    struct list_node node;
+    struct engine *engine;
+    struct js_stream *stream;
+    struct js_account *owner; /* whose it is; account: who asked */
+    struct account *account;
+    struct sub acks;
+    struct wheel_entry silent; /* before the first chunk: looks whether somebody listens */
+    struct mono began;
+    struct mono damaged; /* since when the next chunk waits for a repair; 0: it doesn't */
+    struct store_cursor cursor;
+    struct js_read read; /* linked: it waits for a block from disk */
+    stream_seq next, last; /* last: of the stream when it began */
+    uint64_t messages, index;
+    struct writer ready, records, consumers; /* not sent yet; not framed; behind the messages */
+    size_t sent, unanswered, chunk, window;
+    bool complete; /* all is in ready */
+    char deliver[LIMIT_SUBJECT_BYTES + 1], ack_subject[2 * LIMIT_NAME_BYTES + 64];
+    size_t ack_head; /* of ack_subject without its > */
+};
+
+static void snapshot_end(struct snapshot *s, const char *status)
+{
+    struct engine *e = s->engine;
+    struct text none = {0};
+    if (status != NULL)
+        (void)engine_send(e, s->account, text_of(s->deliver), none, text_of(status), none);
+    router_unsubscribe(e->o.router, &s->acks);
+    wheel_stop(e->wheel, &s->silent);
+    store_cursor_close(&s->cursor);
+    writer_free(&s->ready);
+    writer_free(&s->records);
+    writer_free(&s->consumers);
+    list_remove(&s->node);
+    list_remove(&s->read.node);
+    s->owner->snapshots--;
+    engine_stream_release(s->stream);
+    free(s);
+}
+
+void snapshot_send_free(struct engine *e)
+{
+    struct list_node *n;
+    while ((n = list_first(&e->snapshots)) != NULL)
+        snapshot_end(CONTAINER_OF(n, struct snapshot, node), NULL);
+}
+
+static void snapshot_frame(struct snapshot *s)
+{
+    s2_frames_put(&s->ready, s->records.base, s->records.bytes);
+    s->records.bytes = 0;
+}
+
+/* E_BUSY: a block must be read first; else not 0: a message can't be read. */
+static int snapshot_fill(struct snapshot *s)
+{
+    struct stream *stream = s->stream->stream;
+    while (!s->complete && s->ready.bytes - s->sent < s->chunk) {
+        if (s->records.bytes >= FRAME_BYTES) {
+            snapshot_frame(s);
+            continue;
+        }
+        struct store_msg m;
+        int rc = s->next > s->last
+                     ? E_NOTFOUND
+                     : store_next(stream->store, &s->next, NULL, 0, 4096, &s->cursor, &m);
+        if (rc == E_AGAIN) continue;
+        if (rc != 0 && rc != E_NOTFOUND) return rc;
+        if (rc == 0 && m.seq <= s->last) {
+            s->next = m.seq + 1;
+            backup_put_message(&s->records, &m);
+            s->messages++;
+            continue;
+        }
+        writer_put(&s->records, s->consumers.base, s->consumers.bytes);
+        backup_put_end(&s->records, s->last, s->messages);
+        snapshot_frame(s);
+        s->complete = true;
+    }
+    return 0;
+}
+
+static bool snapshot_chunk(struct snapshot *s)
+{
+    struct text none = {0};
+    size_t left = s->ready.bytes - s->sent, bytes = left < s->chunk ? left : s->chunk;
+    char reply[sizeof s->ack_subject + 48];
+    int n = snprintf(reply, sizeof reply, "%.*s%zu.%llu", (int)s->ack_head, s->ack_subject, bytes,
+                     (unsigned long long)++s->index);
+    struct text body = {.at = (const char *)s->ready.base + s->sent, .bytes = bytes};
+    size_t heard = engine_send(s->engine, s->account, text_of(s->deliver),
+                               (struct text){.at = reply, .bytes = (size_t)n}, none, body);
+    s->sent += bytes;
+    s->unanswered += bytes;
+    if (s->sent * 2 >= s->ready.bytes) { /* what is left is moved at most as often as it is sent */
+        s->ready.bytes -= s->sent;
+        memmove(s->ready.base, s->ready.base + s->sent, s->ready.bytes);
+        s->sent = 0;
+    }
+    return heard != 0;
+}
+
+static void snapshot_timer(struct snapshot *s, uint64_t ns)
+{
+    wheel_start_in(s->engine->wheel, &s->silent, ns);
+}
+
+/* A peer is asked for the block meanwhile (cluster/recovery/repair.h). */
+static void snapshot_damaged(struct snapshot *s)
+{
+    struct mono now = env_mono(s->engine->o.env);
+    if (s->damaged.ns == 0) s->damaged = now;
+    if (engine_clustered(s->engine) && now.ns - s->damaged.ns < REPAIR_NS)
+        snapshot_timer(s, REPAIR_LOOK_NS);
+    else
+        snapshot_end(s, "NATS/1.0 500 message unreadable\r\n\r\n");
+}
+
+/* s may be gone behind it. */
+static void snapshot_run(struct snapshot *s)
+{
+    size_t turn = 0;
+    if (list_linked(&s->read.node)) {
+        snapshot_timer(s, SILENT_NS);
+        return;
+    }
+    if (s->stream->stream == NULL) {
+        snapshot_end(s, "NATS/1.0 500 stream not found\r\n\r\n");
+        return;
+    }
+    while (s->unanswered < s->window && turn < TURN_BYTES) {
+        int rc = snapshot_fill(s);
+        if (rc == 0) s->damaged.ns = 0;
+        if (rc == E_BUSY) {
+            unreadable_read(s->engine, &s->read, &s->cursor);
+            break;
+        }
+        if (rc != 0) {
+            snapshot_damaged(s);
+            return;
+        }
+        size_t before = s->unanswered;
+        if (s->ready.bytes == s->sent) break;
+        if (!snapshot_chunk(s)) {
+            snapshot_end(s, "NATS/1.0 408 No Interest\r\n\r\n");
+            return;
+        }
+        turn += s->unanswered - before;
+    }
+    if (s->complete && s->ready.bytes == 0) {
+        snapshot_end(s, "NATS/1.0 204\r\n\r\n");
+        return;
+    }
+    snapshot_timer(s, SILENT_NS);
+}
+
+static void snapshot_loaded(struct js_read *r)
+{
+    struct snapshot *s = CONTAINER_OF(r, struct snapshot, read);
+    if (s->engine->started) snapshot_run(s);
+}
+
+/* A client may listen only after the answer, and its wildcard for all answers covers the subject
+ * before: that one throws away what it doesn't know. */
+static void snapshot_start(struct snapshot *s)
+{
+    if (router_named(s->account, text_of(s->deliver)) || env_mono(s->engine->o.env).ns - s->began.ns > INTEREST_NS)
+        snapshot_run(s);
+    else
+        snapshot_timer(s, LOOK_NS);
+}
+
+static void snapshot_silent(struct wheel_entry *w)
+{
+    struct snapshot *s = CONTAINER_OF(w, struct snapshot, silent);
+    if (s->index == 0 || s->damaged.ns != 0 || list_linked(&s->read.node))
+        snapshot_start(s);
+    else
+        snapshot_end(s, "NATS/1.0 408 No Flow Response\r\n\r\n");
+}
+
+static bool snapshot_acked(struct sub *sub, const struct message *m)
+{
+    struct snapshot *s = sub->owner;
+    uint64_t bytes;
+    if (m->deliver.bytes != 0) return false; /* a delivery, whose subject is its own: no answer */
+    struct text rest = {.at = m->subject.at + s->ack_head, .bytes = m->subject.bytes - s->ack_head},
+                token;
+    if (!subject_token(&rest, &token) || !duration_digits(token, &bytes)) return true;
+    s->unanswered = bytes < s->unanswered ? s->unanswered - bytes : 0;
+    snapshot_run(s);
+    return true;
+}
+
+/* ---- the request ---- */
+
+struct snapshot_body {
+    struct text deliver_subject;
+    bool no_consumers, jsck;
+    int64_t chunk_size, window_size;
+};
+static const struct json_in_field snapshot_fields[] = {
+    JS_FIELD(snapshot_body, deliver_subject, JSON_IN_TEXT),
+    JS_FIELD(snapshot_body, no_consumers, JSON_IN_BOOL),
+    JS_FIELD(snapshot_body, jsck, JSON_IN_BOOL),
+    JS_FIELD(snapshot_body, chunk_size, JSON_IN_I64),
+    JS_FIELD(snapshot_body, window_size, JSON_IN_I64),
+};
+static const struct json_in_table snapshot_table = JS_TABLE(snapshot_body, snapshot_fields);
+
+static size_t within(int64_t asked, size_t otherwise, size_t least, size_t most)
+{
+    if (asked <= 0) return otherwise;
+    if ((uint64_t)asked < least) return least;
+    return (uint64_t)asked > most ? most : (size_t)asked;
+}
+
+static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_body *b)
+{
+    struct engine *e = c->engine;
+    struct stream *stream = c->stream;
+    struct snapshot *s = check_alloc(sizeof *s);
+    char id[24];
+    s->engine = e;
+    s->stream = engine_stream_ref(stream->engine);
+    s->account = c->reply_account;
+    s->owner = c->account;
+    s->owner->snapshots++;
+    s->silent.cb = snapshot_silent;
+    s->read.done = snapshot_loaded;
+    s->cursor.patient = true;
+    s->began = env_mono(e->o.env);
+    s->last = stream_counts(stream).last;
+    s->next = stream_counts(stream).first;
+    s->chunk = within(b->chunk_size, CHUNK_BYTES, CHUNK_BYTES_MIN, CHUNK_BYTES_MAX);
+    s->window = within(b->window_size, WINDOW_BYTES, s->chunk, WINDOW_BYTES_MAX);
+    memcpy(s->deliver, b->deliver_subject.at, b->deliver_subject.bytes);
+    writer_init(&s->ready, s->chunk);
+    writer_init(&s->consumers, 256);
+    writer_init(&s->records, FRAME_BYTES);
+    s2_frames_begin(&s->ready);
+    backup_put_head(&s->records);
+    LIST_FOREACH (n, &stream->consumer_list) {
+        if (!b->no_consumers)
+            backup_put_consumer(&s->consumers, CONTAINER_OF(n, struct consumer, in_stream));
+    }
+    api_nuid(e, id);
+    int n = snprintf(s->ack_subject, sizeof s->ack_subject, "$JS.SNAPSHOT.ACK.%s.%.*s.>",
+                     s->stream->name, SNAPSHOT_ID_CHARS, id);
+    s->ack_head = (size_t)n - 1;
+    s->acks = (struct sub){.account = s->account,
+                           .subject = text_of(s->ack_subject),
+                           .kind = SUB_ENGINE,
+                           .deliver = snapshot_acked,
+                           .owner = s};
+    router_subscribe(e->o.router, &s->acks);
+    list_push_back(&e->snapshots, &s->node);
+    return s;
+}
+
+void api_stream_snapshot(struct api_call *c)
+{
+    struct snapshot_body b = {0};
+    struct api_answer a;
+    if (!api_decode(c, &snapshot_table, &b)) return;
+    if (b.deliver_subject.bytes == 0 || b.deliver_subject.bytes > LIMIT_SUBJECT_BYTES ||
+        !subject_valid_literal(b.deliver_subject)) {
+        api_fail(c, JS_SNAPSHOT_DELIVER_SUBJECT_INVALID, "");
+        return;
+    }
+    if (c->account->snapshots >= JS_TRANSFERS_MAX) {
+        api_fail(c, JS_INSUFFICIENT_RESOURCES, "");
+        return;
+    }
+    struct snapshot *s = snapshot_new(c, &b);
+    api_begin(c, &a);
+    js_info_stream_members(c->engine, c->stream, &a.j, NULL);
+    api_end(c, &a); /* the answer goes before the first chunk */
+    snapshot_start(s);
+}

@@ -1,0 +1,163 @@
+/* engine_read.c - linearizable reads: all that were asked for in a turn wait for one round, then
+ * each is done, an account's in its order. One that has looked at much goes on in the next turn,
+ * without another round: what it sees is newer still. So do those for whom a turn is too short:
+ * thousands may have come at once. */
+#include <stdlib.h>
+
+#include "broker/js/common/js.h"
+
+#define READ_BYTES KIB(2) /* what a read costs beside its answer, as if it were sent */
+
+struct read_batch {
+    struct read_index read;
+    struct list_node node;
+    struct engine *engine;
+    struct mono since;
+    struct list reads, consumers;
+};
+
+static void read_more_arm(struct engine *e)
+{
+    if (!e->more_armed) env_timer_start(&e->more, 0);
+    e->more_armed = true;
+}
+
+static void read_ready(struct engine *e, struct js_read *r)
+{
+    struct js_account *ja = r->account;
+    list_push_back(&ja->later_reads, &r->node);
+    if (!list_linked(&ja->reading)) list_push_back(&e->readers, &ja->reading);
+}
+
+/* Accounts take turns: who asks for much makes others wait for one answer, not for all. */
+void engine_read_more(struct engine *e)
+{
+    uint64_t until = e->worked + JS_TURN_BYTES;
+    e->more_reads = false;
+    while (!list_empty(&e->readers) && e->worked < until) {
+        struct js_account *ja =
+            CONTAINER_OF(list_pop_front(&e->readers), struct js_account, reading);
+        struct js_read *r = CONTAINER_OF(list_pop_front(&ja->later_reads), struct js_read, node);
+        if (!list_empty(&ja->later_reads)) list_push_back(&e->readers, &ja->reading);
+        e->worked += READ_BYTES;
+        r->done(r);
+    }
+    if (!list_empty(&e->readers)) read_more_arm(e);
+}
+
+static void read_batch_done(struct read_index *r)
+{
+    struct read_batch *b = CONTAINER_OF(r, struct read_batch, read);
+    struct engine *e = b->engine;
+    struct list_node *at;
+    bool others = !list_empty(&e->readers);
+    list_remove(&b->node);
+    if (b->since.ns > e->read_at.ns) e->read_at = b->since;
+    while ((at = list_pop_front(&b->consumers)) != NULL) {
+        struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, round);
+        jc->rounds++;
+        pull_read_done(jc);
+        engine_consumer_dirty(jc);
+    }
+    while ((at = list_pop_front(&b->reads)) != NULL)
+        read_ready(e, CONTAINER_OF(at, struct js_read, node));
+    free(b);
+    if (!others) engine_read_more(e);
+}
+
+void engine_read_turn(struct engine *e)
+{
+    if (list_empty(&e->reads) && list_empty(&e->rounds)) return;
+    struct read_batch *b = check_alloc(sizeof *b);
+    b->engine = e;
+    b->since = env_mono(e->o.env);
+    b->read.done = read_batch_done;
+    list_init(&b->reads);
+    list_splice(&b->reads, &e->reads);
+    list_init(&b->consumers);
+    list_splice(&b->consumers, &e->rounds);
+    LIST_FOREACH (n, &b->reads) {
+        b->read.behind = b->read.behind || CONTAINER_OF(n, struct js_read, node)->behind;
+    }
+    list_push_back(&e->read_batches, &b->node);
+    read_index_start(e->o.group, &b->read);
+}
+
+bool engine_read_full(const struct js_account *ja)
+{
+    return ja->read_bytes > JS_READ_BYTES;
+}
+
+void engine_read(struct js_account *ja, struct js_read *r)
+{
+    r->account = ja;
+    ja->read_bytes += r->bytes;
+    list_push_back(&ja->engine->reads, &r->node);
+    engine_wake(ja->engine);
+}
+
+void engine_read_consumer(struct js_consumer *jc)
+{
+    if (!list_linked(&jc->round)) list_push_back(&jc->engine->rounds, &jc->round);
+    engine_wake(jc->engine);
+}
+
+void engine_read_later(struct engine *e, struct js_read *r)
+{
+    e->worked += JS_TURN_BYTES;
+    read_ready(e, r);
+    read_more_arm(e);
+}
+
+bool engine_read_alone(struct js_read *r, enum js_alone kind)
+{
+    struct js_turns *t = &r->account->alone[kind];
+    if (t->read == NULL) t->read = r;
+    if (t->read != r) list_push_back(&t->waits, &r->node);
+    return t->read == r;
+}
+
+void engine_read_alone_end(struct js_read *r)
+{
+    struct js_account *ja = r->account;
+    for (size_t i = 0; i < JS_ALONE_KINDS; i++) {
+        struct js_turns *t = &ja->alone[i];
+        if (t->read != r) continue;
+        struct list_node *next = list_pop_front(&t->waits);
+        t->read = next == NULL ? NULL : CONTAINER_OF(next, struct js_read, node);
+        if (next == NULL) continue;
+        read_ready(ja->engine, t->read);
+        read_more_arm(ja->engine);
+    }
+}
+
+void engine_read_end(struct js_read *r)
+{
+    if (r->account == NULL) return;
+    r->account->read_bytes -= r->bytes;
+    engine_read_alone_end(r);
+}
+
+/* Each read's owner sees that the engine stopped, and only frees itself. */
+void engine_read_free(struct engine *e)
+{
+    struct list_node *at;
+    while ((at = list_pop_front(&e->read_batches)) != NULL) {
+        struct read_batch *b = CONTAINER_OF(at, struct read_batch, node);
+        read_index_cancel(e->o.group, &b->read);
+        list_splice(&e->reads, &b->reads);
+        list_splice(&e->rounds, &b->consumers);
+        free(b);
+    }
+    while ((at = list_pop_front(&e->readers)) != NULL)
+        list_splice(&e->reads, &CONTAINER_OF(at, struct js_account, reading)->later_reads);
+    LIST_FOREACH (n, &e->accounts) {
+        struct js_account *ja = CONTAINER_OF(n, struct js_account, node);
+        for (size_t i = 0; i < JS_ALONE_KINDS; i++)
+            list_splice(&e->reads, &ja->alone[i].waits);
+    }
+    while ((at = list_pop_front(&e->reads)) != NULL) {
+        struct js_read *r = CONTAINER_OF(at, struct js_read, node);
+        r->done(r);
+    }
+}

@@ -1,0 +1,130 @@
+/* ordered.c - clients of ordered consumers hear at once that their consumer is gone.
+ *
+ * It lives on its client's node alone (local_consumer.c). When that node dies, the client listens
+ * to the same inbox through another one, where nobody sends anything, and would notice by missing
+ * heartbeats, after 10 to 20 s. So each node tells its peers the inboxes of its ordered consumers.
+ * Once it is gone, the node where such a client turns up sends it a message out of sequence: that
+ * makes any client of an ordered consumer ask for another one, which begins behind the last message
+ * that it got. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/common/js.h"
+
+#define ORDERED_BYTES KIB(64)           /* told in all; clients of the rest wait for heartbeats */
+#define ORDERED_GONE_NS (60 * NS_PER_S) /* by then a client that comes has missed them */
+#define ORDERED_BREAK_NS (2 * NS_PER_S) /* a link that broke is up again, and the consumer went on */
+/* Consumer sequences begin at 1. */
+#define ORDERED_GAP TEXT("$JS.ACK.gone.gone.1.0.0.0.0")
+
+/* A peer's. */
+struct ordered {
+    struct list_node node;
+    node_id from;
+    uint64_t boots;   /* the life of that node in which it was told; 0: an earlier one */
+    struct mono gone; /* since when; 0: it is there */
+    struct account *account;
+    struct text inbox;
+    char bytes[];
+};
+
+/* ---- ours ---- */
+
+bool ordered_is(const struct consumer_config *c)
+{
+    return c->deliver_subject.bytes != 0 && c->flow_control && c->idle_heartbeat_ns > 0 &&
+           c->max_deliver == 1;
+}
+
+static void ordered_tell(struct engine *e)
+{
+    struct writer inboxes;
+    writer_init(&inboxes, 256);
+    LIST_FOREACH (s, &e->streams) {
+        const struct js_stream *js = CONTAINER_OF(s, struct js_stream, node);
+        LIST_FOREACH (n, &js->stream->locals) {
+            const struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
+            if (!ordered_is(&c->config) || inboxes.bytes > ORDERED_BYTES) continue;
+            writer_text16(&inboxes, text_of(js->account->name));
+            writer_text16(&inboxes, c->config.deliver_subject);
+        }
+    }
+    engine_frames_ordered(e, writer_all(&inboxes));
+    writer_free(&inboxes);
+}
+
+/* ---- peers' ---- */
+
+static void ordered_forget(struct ordered *o)
+{
+    list_remove(&o->node);
+    free(o);
+}
+
+static void ordered_add(struct engine *e, const struct ordered *told)
+{
+    struct ordered *o = check_alloc(sizeof *o + told->inbox.bytes);
+    *o = *told;
+    memcpy(o->bytes, told->inbox.at, told->inbox.bytes);
+    o->inbox.at = o->bytes;
+    list_push_back(&e->ordered, &o->node);
+}
+
+void ordered_take(struct engine *e, node_id from, struct reader *r)
+{
+    struct ordered told = {.from = from, .boots = reader_u64(r)};
+    LIST_FOREACH_SAFE (n, next, &e->ordered) {
+        struct ordered *o = CONTAINER_OF(n, struct ordered, node);
+        if (o->from != from) continue;
+        if (o->boots == told.boots)
+            ordered_forget(o);
+        else
+            o->boots = 0;
+    }
+    while (reader_left(r) != 0) {
+        told.account = accounts_get(e->o.accounts, reader_text16(r));
+        told.inbox = reader_text16(r);
+        if (!r->bad && told.account != NULL) ordered_add(e, &told);
+    }
+}
+
+/* Is the client one of this node's? */
+static bool ordered_here(struct engine *e, const struct ordered *o)
+{
+    struct router_node first; /* this node comes before others */
+    return router_named(o->account, o->inbox) &&
+           router_interest(e->o.router, o->account, o->inbox, (struct text){0}, &first, 1) != 0 &&
+           first.node == e->o.self;
+}
+
+/* A peer that was only out of reach tells all of them again when it is back. */
+static bool ordered_lives(const struct engine *e, const struct ordered *o)
+{
+    const struct cluster_peer *p = cluster_peer(e->o.cluster, o->from);
+    return o->boots != 0 && p != NULL && p->up;
+}
+
+void ordered_tick(struct engine *e)
+{
+    struct mono now = env_mono(e->o.env);
+    if (e->ordered_changed) ordered_tell(e);
+    e->ordered_changed = false;
+    LIST_FOREACH_SAFE (n, next, &e->ordered) {
+        struct ordered *o = CONTAINER_OF(n, struct ordered, node);
+        if (ordered_lives(e, o)) continue;
+        if (o->gone.ns == 0) o->gone = now;
+        if (o->boots != 0 && now.ns - o->gone.ns < ORDERED_BREAK_NS) continue;
+        bool here = ordered_here(e, o);
+        if (here)
+            (void)engine_send(e, o->account, o->inbox, ORDERED_GAP, (struct text){0},
+                              (struct text){0});
+        if (here || now.ns - o->gone.ns > ORDERED_GONE_NS) ordered_forget(o);
+    }
+}
+
+void ordered_free(struct engine *e)
+{
+    LIST_FOREACH_SAFE (n, next, &e->ordered) {
+        ordered_forget(CONTAINER_OF(n, struct ordered, node));
+    }
+}

@@ -1,0 +1,179 @@
+/* unreadable.c - who needs a message whose block must be read from disk waits until it is in
+ * memory. Who needs one whose block is damaged waits while a peer is asked for its bytes
+ * (cluster/recovery/repair.h), and is never told that it isn't there.
+ *
+ *   a request      is done again every 100 ms, for less than the 5 s that clients wait; then it
+ *                  fails with an error that says what is wrong. On a single node at once.
+ *   a consumer     stays where it is and looks again; nothing behind is delivered before.
+ *   a delivery     that is committed, and whose message is damaged only on the node that sends, is
+ *                  held there with all that follow it.
+ *
+ * A delivery is held, too, when this node hears of it late (deliver.c): until its state is that of
+ * the others, which says if the message is still this client's. */
+#include "broker/js/common/js.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/consumer/deliver.h"
+#include "store/base/logger.h"
+
+#define UNREADABLE_AGAIN_NS (100 * NS_PER_MS)
+#define UNREADABLE_TRIES 45
+#define UNREADABLE_HELD_MAX 1024 /* deliveries of one consumer; what is beyond comes back later */
+#define UNREADABLE_LOG_NS (60 * NS_PER_S)
+
+static void again(struct env_timer *t)
+{
+    struct engine *e = CONTAINER_OF(t, struct engine, unreadable_timer);
+    list_splice(&e->reads, &e->unreadable);
+    engine_wake(e);
+}
+
+void unreadable_init(struct engine *e)
+{
+    list_init(&e->unreadable);
+    list_init(&e->cold_reads);
+    list_init(&e->cold_consumers);
+    store_on_loaded(state_store(e->o.state), unreadable_loaded, e);
+    env_timer_init(e->o.env, &e->unreadable_timer, again);
+}
+
+void unreadable_free(struct engine *e)
+{
+    env_timer_stop(&e->unreadable_timer);
+    list_splice(&e->reads, &e->unreadable);
+    list_splice(&e->reads, &e->cold_reads);
+    store_on_loaded(state_store(e->o.state), NULL, NULL);
+}
+
+/* ---- on disk, and being read ---- */
+
+void unreadable_read(struct engine *e, struct js_read *r, const struct store_cursor *c)
+{
+    r->block = c->waits;
+    r->block_tries = c->tries;
+    list_push_back(&e->cold_reads, &r->node);
+}
+
+void unreadable_loaded(void *ctx, uint64_t block)
+{
+    struct engine *e = ctx;
+    struct list now;
+    struct list_node *at;
+    if (!e->started) return;
+    LIST_FOREACH_SAFE (n, next, &e->cold_consumers) {
+        struct js_consumer *jc = CONTAINER_OF(n, struct js_consumer, cold);
+        if (jc->cursor.waits != 0 && jc->cursor.waits != block) continue;
+        list_remove(n);
+        engine_consumer_dirty(jc);
+    }
+    list_init(&now);
+    LIST_FOREACH_SAFE (n, next, &e->cold_reads) {
+        const struct js_read *r = CONTAINER_OF(n, struct js_read, node);
+        if (r->block != 0 && r->block != block) continue;
+        list_remove(n);
+        list_push_back(&now, n);
+    }
+    while ((at = list_pop_front(&now)) != NULL) {
+        struct js_read *r = CONTAINER_OF(at, struct js_read, node);
+        r->done(r);
+    }
+}
+
+/* ---- damaged ---- */
+
+bool unreadable_wait(struct engine *e, struct js_read *r)
+{
+    return engine_clustered(e) && unreadable_again(e, r);
+}
+
+bool unreadable_again(struct engine *e, struct js_read *r)
+{
+    if (!e->started || r->tries >= UNREADABLE_TRIES) return false;
+    r->tries++;
+    if (list_empty(&e->unreadable)) env_timer_start(&e->unreadable_timer, UNREADABLE_AGAIN_NS);
+    list_push_back(&e->unreadable, &r->node);
+    return true;
+}
+
+void unreadable_consumer(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    struct mono now = env_mono(e->o.env);
+    jc->unreadable = true;
+    if (jc->cursor.tries != 0) { /* not damaged: on its way */
+        if (!list_linked(&jc->cold)) list_push_back(&e->cold_consumers, &jc->cold);
+        return;
+    }
+    wheel_start(e->wheel, &jc->pace, (struct mono){now.ns + UNREADABLE_AGAIN_NS});
+    if (jc->unreadable_at.ns != 0 && now.ns - jc->unreadable_at.ns < UNREADABLE_LOG_NS) return;
+    jc->unreadable_at = now;
+    LOG_CODE(ERR, LOG_CORRUPT, "stream %s: a message can't be read: consumer %.*s waits for it",
+             jc->stream->name, (int)jc->consumer->name.bytes, jc->consumer->name.at);
+}
+
+/* ---- deliveries that are committed ---- */
+
+struct unreadable_held {
+    struct unreadable_held *next;
+    uint64_t request;
+    size_t from, count;
+    struct state_item items[];
+};
+
+bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, size_t from)
+{
+    struct unreadable_held **end = &jc->held;
+    size_t held = 0;
+    for (; *end != NULL; end = &(*end)->next)
+        held++;
+    if (held == UNREADABLE_HELD_MAX) return false;
+    size_t count = d->count - from;
+    struct unreadable_held *h = check_alloc(sizeof *h + count * sizeof h->items[0]);
+    h->request = d->request;
+    h->count = count;
+    if (count != 0) memcpy(h->items, d->items + from, count * sizeof h->items[0]);
+    *end = h;
+    if (held == 0) { /* else it waits already, for the first of them */
+        jc->rounds = 0;
+        engine_read_consumer(jc);
+    }
+    return true;
+}
+
+/* This node may have stood still during a first read, but hardly again during the next: then it is
+ * the others who take longer than ack_wait allows, and would for ever. */
+void unreadable_release(struct js_consumer *jc)
+{
+    struct unreadable_held *h;
+    while (jc->consumer != NULL && (h = jc->held) != NULL) {
+        if (!deliver_current(jc) && jc->rounds < 2) {
+            engine_read_consumer(jc);
+            return;
+        }
+        struct state_delivery d = {.target = jc->engine->o.self,
+                                   .request = h->request,
+                                   .items = h->items + h->from,
+                                   .count = h->count - h->from};
+        h->from += deliver_out(jc, &d);
+        if (h->from < h->count) {
+            unreadable_consumer(jc);
+            return;
+        }
+        jc->held = h->next;
+        free(h);
+    }
+    jc->rounds = 0;
+}
+
+void unreadable_end(struct js_consumer *jc)
+{
+    struct unreadable_held *h;
+    list_remove(&jc->cold);
+    list_remove(&jc->round);
+    while ((h = jc->held) != NULL) {
+        jc->held = h->next;
+        free(h);
+    }
+}

@@ -1,0 +1,317 @@
+/* atomic.c - messages that are stored together or not at all (protocol reference 7.5).
+ *
+ * A batch waits here, at the node that its client talks to, until the client commits it; each
+ * message is a command already, one behind the other. The commit puts all of them into the log as
+ * one command, which apply takes whole or refuses whole. Until then no other node knows of it: when
+ * this one goes, nothing of the batch was stored, and the client, who got no PubAck, begins again.
+ *
+ * What is wrong with a message itself is said at the commit, as everything else is. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/js.h"
+#include "broker/js/stream/publish_headers.h"
+#include "store/base/json_out.h"
+
+#define ATOMIC_ID_BYTES 64
+#define ATOMIC_MESSAGES_MAX 1000u
+#define ATOMIC_PER_STREAM 50
+#define ATOMIC_PER_NODE 1000
+#define ATOMIC_TOTAL_BYTES MIB(256) /* of all batches that wait on this node */
+#define ATOMIC_SHARE 4 /* an account gets so many times what is free: some is left for others */
+#define ATOMIC_TIMEOUT_NS (10 * NS_PER_S)
+#define ATOMIC_COMMIT "Nats-Batch-Commit: 1\r\n"
+
+struct atomic {
+    struct list_node node; /* in js_stream.atomics */
+    struct js_stream *stream;
+    struct wheel_entry timer;
+    struct writer members; /* whole publish commands */
+    size_t last_at;        /* where the newest begins */
+    uint32_t count;
+    int refused; /* what the first message that can't be stored is answered; 0: none */
+    char detail[PUBLISH_DETAIL_BYTES];
+    size_t id_bytes;
+    char id[ATOMIC_ID_BYTES];
+};
+
+/* What a message says of its batch. */
+struct atomic_place {
+    uint64_t seq;
+    bool commit, marker; /* marker: the last message only ends the batch, it isn't stored */
+    bool invalid;
+};
+
+static struct text atomic_id(const struct atomic *b)
+{
+    return (struct text){.at = b->id, .bytes = b->id_bytes};
+}
+
+/* More or less wait here, modulo 2^64. */
+static void atomic_wait(const struct js_stream *js, size_t count, uint64_t bytes)
+{
+    struct js_account *ja = js->account->engine;
+    struct js_atomics *all[] = {&js->engine->atomics, &ja->atomics};
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
+        all[i]->count += count;
+        all[i]->bytes += bytes;
+    }
+}
+
+static bool atomic_room(const struct js_stream *js, uint64_t bytes)
+{
+    const struct js_account *ja = js->account->engine;
+    uint64_t used = js->engine->atomics.bytes; /* with what commands add: perhaps a little more */
+    uint64_t left = used < ATOMIC_TOTAL_BYTES ? ATOMIC_TOTAL_BYTES - used : 0;
+    return bytes <= left && ja->atomics.bytes + bytes <= ATOMIC_SHARE * left;
+}
+
+/* For another batch. */
+static bool atomic_place_left(const struct js_stream *js)
+{
+    const struct js_account *ja = js->account->engine;
+    size_t left = ATOMIC_PER_NODE - js->engine->atomics.count;
+    return js->atomic_count < ATOMIC_PER_STREAM && ja->atomics.count < ATOMIC_SHARE * left;
+}
+
+static void atomic_free(struct atomic *b)
+{
+    wheel_stop(b->stream->engine->wheel, &b->timer);
+    list_remove(&b->node);
+    b->stream->atomic_count--;
+    atomic_wait(b->stream, (size_t)-1, -b->members.bytes);
+    writer_free(&b->members);
+    free(b);
+}
+
+static void atomic_abandon(struct atomic *b, const char *reason)
+{
+    advisory_abandoned(b->stream, atomic_id(b), reason);
+    atomic_free(b);
+}
+
+void atomic_end_all(struct js_stream *js)
+{
+    LIST_FOREACH_SAFE (n, next, &js->atomics) {
+        atomic_free(CONTAINER_OF(n, struct atomic, node));
+    }
+}
+
+static void atomic_timer(struct wheel_entry *w)
+{
+    atomic_abandon(CONTAINER_OF(w, struct atomic, timer), "timeout");
+}
+
+static struct atomic *atomic_find(struct js_stream *js, struct text id)
+{
+    LIST_FOREACH (n, &js->atomics) {
+        struct atomic *b = CONTAINER_OF(n, struct atomic, node);
+        if (text_equal(atomic_id(b), id)) return b;
+    }
+    return NULL;
+}
+
+static struct atomic *atomic_new(struct js_stream *js, struct text id)
+{
+    struct atomic *b = check_alloc(sizeof *b);
+    b->stream = js;
+    b->timer.cb = atomic_timer;
+    b->id_bytes = id.bytes;
+    memcpy(b->id, id.at, id.bytes);
+    writer_init(&b->members, 0);
+    list_push_back(&js->atomics, &b->node);
+    js->atomic_count++;
+    atomic_wait(js, 1, 0);
+    return b;
+}
+
+/* ---- what a message may do ---- */
+
+/* Before any batch is looked at. */
+static int atomic_refused(const struct js_stream *js,
+                          const struct message *m,
+                          const struct publish_headers *h,
+                          struct atomic_place *place)
+{
+    const struct stream_config *c = &js->stream->config;
+    if (c->sealed) return JS_STREAM_SEALED;
+    if (c->max_msg_size >= 0 && m->header.bytes + m->body.bytes > (uint64_t)c->max_msg_size)
+        return JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM;
+    if (!c->allow_atomic) return JS_ATOMIC_PUBLISH_DISABLED;
+    if (h->batch_id.bytes > ATOMIC_ID_BYTES) return JS_ATOMIC_PUBLISH_INVALID_BATCH_ID;
+    if (!duration_digits(h->batch_seq, &place->seq)) return JS_ATOMIC_PUBLISH_MISSING_SEQ;
+    place->commit = h->batch_commit.at != NULL;
+    place->marker = text_equal(h->batch_commit, TEXT("eob"));
+    place->invalid = place->commit && !place->marker && !text_equal(h->batch_commit, TEXT("1"));
+    return 0;
+}
+
+static bool atomic_too_many(const struct atomic_place *place)
+{
+    return place->seq - (place->marker ? 1 : 0) > ATOMIC_MESSAGES_MAX;
+}
+
+/* The batch that the message belongs to; NULL: *code says why there is none. */
+static struct atomic *
+atomic_open(struct js_stream *js, struct text id, const struct atomic_place *place, int *code)
+{
+    struct atomic *b = atomic_find(js, id);
+    if (b != NULL) return b;
+    if (place->seq != 1)
+        *code = place->seq != 0 && atomic_too_many(place) ? JS_ATOMIC_PUBLISH_TOO_LARGE_BATCH
+                                                          : JS_ATOMIC_PUBLISH_INCOMPLETE_BATCH;
+    else if (!atomic_place_left(js) || !atomic_room(js, 1))
+        *code = JS_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT;
+    else
+        return atomic_new(js, id);
+    return NULL;
+}
+
+/* Does the message go on with the batch? Else the batch is gone, and the answer is returned. */
+static int atomic_continues(struct atomic *b,
+                            const struct message *m,
+                            const struct publish_headers *h,
+                            const struct atomic_place *place)
+{
+    const char *why = NULL;
+    int code = 0;
+    size_t bytes = m->header.bytes + m->body.bytes;
+    if (place->invalid) {
+        atomic_free(b);
+        return JS_ATOMIC_PUBLISH_INVALID_BATCH_COMMIT;
+    }
+    if (h->api_level_given && h->api_level > JS_API_LEVEL) {
+        why = "unsupported";
+        code = JS_REQUIRED_API_LEVEL;
+    } else if (place->seq != b->count + 1 || (place->seq == 1 && place->marker)) {
+        why = "incomplete";
+        code = JS_ATOMIC_PUBLISH_INCOMPLETE_BATCH;
+    } else if (atomic_too_many(place) || b->members.bytes + bytes > LIMIT_ATOMIC_BYTES) {
+        why = "large";
+        code = JS_ATOMIC_PUBLISH_TOO_LARGE_BATCH;
+    } else if (!atomic_room(b->stream, bytes)) {
+        why = "large";
+        code = JS_ATOMIC_PUBLISH_TOO_MANY_INFLIGHT;
+    }
+    if (code != 0) atomic_abandon(b, why);
+    return code;
+}
+
+/* ---- its messages ---- */
+
+static void atomic_refuse(struct atomic *b, int code, const char *detail)
+{
+    if (b->refused != 0) return;
+    b->refused = code;
+    snprintf(b->detail, sizeof b->detail, "%s", detail);
+}
+
+static void atomic_put(struct atomic *b, const struct command_publish *c)
+{
+    size_t before = b->members.bytes;
+    b->last_at = before;
+    entry_put_publish(&b->members, c);
+    atomic_wait(b->stream, 0, b->members.bytes - before);
+}
+
+static void atomic_add(struct atomic *b, const struct message *m, struct publish_headers *h)
+{
+    struct writer scratch = {0};
+    char detail[PUBLISH_DETAIL_BYTES] = "";
+    int code = publish_refused(b->stream, m, h, detail);
+    if (h->flags & PUBLISH_EXPECT_MSG_ID)
+        atomic_refuse(b, JS_ATOMIC_PUBLISH_UNSUPPORTED_HEADER_BATCH, "Nats-Expected-Last-Msg-Id");
+    if (code != 0) atomic_refuse(b, code, detail);
+    b->count++;
+    if (b->refused != 0) return;
+    struct command_publish c = publish_command(b->stream, m, h, &scratch);
+    atomic_put(b, &c);
+    if (scratch.base != NULL) writer_free(&scratch);
+}
+
+/* The marker isn't stored: the message before it is the one that says the batch is complete. */
+static void atomic_mark(struct atomic *b)
+{
+    struct writer last, header;
+    struct command_publish c;
+    size_t bytes = b->members.bytes - b->last_at;
+    writer_init(&last, bytes);
+    writer_put(&last, b->members.base + b->last_at, bytes);
+    int rc = entry_get_publish(reader_of(last.base + 5, bytes - 5), &c);
+    CHECK(rc == 0 && c.header.bytes > 2); /* it had a batch's id */
+    writer_init(&header, c.header.bytes + sizeof ATOMIC_COMMIT);
+    writer_put(&header, c.header.at, c.header.bytes - 2);
+    writer_put(&header, ATOMIC_COMMIT "\r\n", sizeof ATOMIC_COMMIT + 1);
+    c.header = writer_all(&header);
+    b->members.bytes = b->last_at;
+    atomic_wait(b->stream, 0, -bytes);
+    atomic_put(b, &c);
+    writer_free(&header);
+    writer_free(&last);
+}
+
+/* {"stream":"S","seq":9,"batch":"ID","count":3} */
+static struct proposal *atomic_await(const struct atomic *b, const struct message *m)
+{
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, 128);
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    json_out_text(&j, "batch", atomic_id(b));
+    json_out_u64(&j, "count", b->count);
+    json_out_object_end(&j);
+    w.base[0] = ',';
+    struct text tail = writer_all(&w);
+    struct proposal *answer = publish_await(b->stream, m, tail);
+    writer_free(&w);
+    return answer;
+}
+
+static void atomic_commit(struct atomic *b, const struct message *m, bool marker)
+{
+    struct js_stream *js = b->stream;
+    struct group *group = js->engine->o.group;
+    if (b->refused == 0 && js->engine->disk_full)
+        atomic_refuse(b, JS_STREAM_STORE_FAILED, "no disk space left");
+    if (b->refused != 0) {
+        publish_error(js, m->account, m->reply, b->refused, b->detail);
+        atomic_free(b);
+        return;
+    }
+    if (marker) atomic_mark(b);
+    struct command_atomic c = {.stream = js->stream->id, .count = b->count};
+    c.members = reader_of(b->members.base, b->members.bytes);
+    struct proposal *answer = atomic_await(b, m);
+    entry_put_atomic(propose_open(group, ENTRY_ATOMIC_HEAD_BYTES + b->members.bytes), &c);
+    propose_close(group, answer);
+    atomic_free(b);
+    publish_pressure(js->engine);
+}
+
+void atomic_deliver(struct js_stream *js, const struct message *m, struct publish_headers *h)
+{
+    struct engine *e = js->engine;
+    struct atomic_place place = {0};
+    struct atomic *b = NULL;
+    char max[24];
+    int code = atomic_refused(js, m, h, &place);
+    if (code == 0) b = atomic_open(js, h->batch_id, &place, &code);
+    if (code == 0) code = atomic_continues(b, m, h, &place);
+    if (code != 0) {
+        snprintf(max, sizeof max, "%u", ATOMIC_MESSAGES_MAX);
+        publish_error(js, m->account, m->reply, code, max);
+        return;
+    }
+    if (!place.marker) atomic_add(b, m, h);
+    if (place.commit) {
+        atomic_commit(b, m, place.marker);
+        return;
+    }
+    wheel_start_in(e->wheel, &b->timer, ATOMIC_TIMEOUT_NS);
+    struct text none = {0};
+    if (m->reply.bytes != 0 && !js->stream->config.no_ack)
+        (void)engine_send(e, m->account, m->reply, none, none, none);
+}

@@ -1,0 +1,297 @@
+/* copy.c - mirrors and sources: the leader says when a stream takes the next messages of another.
+ *
+ * All streams are on all nodes, so `take what is next` is all that has to be proposed; apply copies
+ * (store/state/apply_copy.c), and where a source stands is part of the state. One command of a
+ * stream is in flight at a time, its sources take turns. What a limit of the stream refused is
+ * tried again when messages went, and every second.
+ *
+ * A source that is `external` belongs to another account, or is named by this cluster's own domain.
+ * A nats-server makes a consumer there, by a request below `<api>.`, which delivers below
+ * `<deliver>.`. Here nothing is sent, but the accounts' imports and exports must let both pass; that
+ * is looked at again after each reload. The state knows no such rights, so a command names the
+ * stream. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/js/common/js.h"
+#include "store/state/stream_rules.h"
+
+#define COPY_MESSAGES 500   /* of one command: a turn stays below 5 ms */
+#define COPY_ACCOUNTS_MAX 8 /* that a request passes through */
+
+/* ---- whose stream it is ---- */
+
+static const struct stream_source *copy_config(const struct js_stream *js, size_t nth)
+{
+    const struct stream_config *c = &js->stream->config;
+    return c->mirror_count != 0 ? c->mirror : &c->sources[nth];
+}
+
+/* What a nats-server would send and subscribe to. Exports may be for one stream, or part of it. */
+struct copy_subjects {
+    char request[EXPORTS_SUBJECT_BYTES]; /* behind the prefix of the API */
+    char deliver[EXPORTS_SUBJECT_BYTES];
+};
+
+#define TEXT_ARGS(t) (int)(t).bytes, (t).at == NULL ? "" : (t).at
+
+/* False: they are too long. */
+static bool copy_subjects(const struct js_stream *js, size_t nth, struct copy_subjects *out)
+{
+    const struct stream_source *c = copy_config(js, nth);
+    const size_t max = EXPORTS_SUBJECT_BYTES;
+    char room[2 * LIMIT_SUBJECT_BYTES];
+    struct text name, subject, prefix = c->external->deliver;
+    if (stream_rules_consumer(c, room, sizeof room, &name, &subject)) {
+        int n = snprintf(out->request, max, ".CONSUMER.RESET.%.*s.%.*s", TEXT_ARGS(c->name),
+                         TEXT_ARGS(name));
+        int m = snprintf(out->deliver, max, "%.*s", TEXT_ARGS(subject));
+        return (size_t)n < max && (size_t)m < max;
+    }
+    if (prefix.bytes == 0) prefix = TEXT("$JS");
+    int n = snprintf(out->request, max, ".CONSUMER.CREATE.%.*s%s%.*s", TEXT_ARGS(c->name),
+                     c->filter_subject.bytes == 0 ? "" : ".copy.", TEXT_ARGS(c->filter_subject));
+    int m = snprintf(out->deliver, max, "%.*s.%c.copy", TEXT_ARGS(prefix),
+                     js->stream->config.mirror_count != 0 ? 'M' : 'S');
+    return (size_t)n < max && (size_t)m < max;
+}
+
+/* Is subject the request, said to JetStream itself? */
+static bool copy_arrived(const struct engine *e, struct text subject, const char *request)
+{
+    char own[EXPORTS_SUBJECT_BYTES + 300];
+    (void)snprintf(own, sizeof own, "$JS.API%s", request);
+    if (text_equal(subject, text_of(own))) return true;
+    if (e->o.domain == NULL || e->o.domain[0] == '\0') return false;
+    (void)snprintf(own, sizeof own, "$JS.%s.API%s", e->o.domain, request);
+    return text_equal(subject, text_of(own));
+}
+
+/* The account that answers the request, by imported services. */
+static struct account *copy_asked(const struct js_stream *js, struct text api, const char *request)
+{
+    char rooms[2][EXPORTS_SUBJECT_BYTES];
+    struct account *at = js->account;
+    int n = snprintf(rooms[0], sizeof rooms[0], "%.*s%s", TEXT_ARGS(api), request);
+    struct text subject = {.at = rooms[0], .bytes = (size_t)n < sizeof rooms[0] ? (size_t)n : 0};
+    for (size_t depth = 1; depth <= COPY_ACCOUNTS_MAX && subject.bytes != 0; depth++) {
+        if (at->jetstream && copy_arrived(js->engine, subject, request)) return at;
+        struct account *next = NULL;
+        struct text passed = {0};
+        for (size_t i = 0; i < at->links.import_count && passed.bytes == 0; i++) {
+            struct account_import *import = &at->links.imports[i];
+            if (!import->service) continue;
+            passed = exports_pass(at, import, subject, rooms[depth % 2]);
+            next = import->from;
+        }
+        subject = passed;
+        at = next;
+    }
+    return NULL;
+}
+
+/* Does what is delivered there come here, under the same subject? */
+static bool copy_delivered(struct account *own, const struct account *from, struct text subject)
+{
+    char room[EXPORTS_SUBJECT_BYTES];
+    if (from == own) return true;
+    for (size_t i = 0; i < own->links.import_count; i++) {
+        struct account_import *import = &own->links.imports[i];
+        if (import->service || import->from != from) continue;
+        if (text_equal(exports_pass(own, import, subject, room), subject)) return true;
+    }
+    return false;
+}
+
+/* NULL: it may not have it, or it is another cluster's. */
+static struct account *copy_account(const struct js_stream *js, size_t nth)
+{
+    const struct stream_source *c = copy_config(js, nth);
+    struct copy_subjects s;
+    if (c->external_count == 0) return js->account;
+    if (!copy_subjects(js, nth, &s)) return NULL;
+    struct account *from = copy_asked(js, c->external->api, s.request);
+    return from != NULL && copy_delivered(js->account, from, text_of(s.deliver)) ? from : NULL;
+}
+
+static struct stream *copy_origin(const struct js_stream *js, size_t nth)
+{
+    const struct account *a = js->origins[nth].account;
+    return a == NULL ? NULL
+                     : state_stream(js->engine->o.state, text_of(a->name),
+                                    copy_config(js, nth)->name);
+}
+
+static void copy_settle(struct engine *e);
+
+struct stream_source_info copy_info(const struct js_stream *js, size_t nth)
+{
+    copy_settle(js->engine);
+    return stream_source_info(js->stream, nth,
+                              copy_refused(js, nth) == NULL ? copy_origin(js, nth) : NULL);
+}
+
+const char *copy_refused(const struct js_stream *js, size_t nth)
+{
+    copy_settle(js->engine);
+    if (js->origins[nth].account == NULL)
+        return "no account exports it to this one, or it is another cluster's";
+    return js->origins[nth].round ? "detected cycle" : NULL;
+}
+
+/* ---- never round ---- */
+
+/* Would js take its own messages again, by way of this external source? The state refuses that
+ * within an account; but what accounts let each other have comes and goes. */
+static bool copy_goes_round(struct js_stream *js, size_t nth)
+{
+    struct stream *origin = copy_origin(js, nth);
+    struct js_stream *from = origin == NULL ? NULL : origin->engine;
+    struct list way;
+    bool round = from == js;
+    list_init(&way);
+    if (from != NULL && !round) list_push_back(&way, &from->way);
+    LIST_FOREACH (n, &way) { /* grows while it is walked */
+        const struct js_stream *at = CONTAINER_OF(n, struct js_stream, way);
+        for (size_t i = 0; i < stream_source_count(at->stream); i++) {
+            struct stream *next = copy_origin(at, i);
+            struct js_stream *to = next == NULL ? NULL : next->engine;
+            if (to == js)
+                round |= stream_rules_round(&js->stream->config, copy_config(at, i));
+            else if (to != NULL && !list_linked(&to->way))
+                list_push_back(&way, &to->way);
+        }
+    }
+    while (list_pop_front(&way) != NULL) {
+    }
+    return round;
+}
+
+/* ---- copying ---- */
+
+struct copy_flight {
+    struct proposal proposal;
+    struct js_stream *stream;
+};
+
+static void copy_done(struct proposal *p, const void *result)
+{
+    struct copy_flight *f = CONTAINER_OF(p, struct copy_flight, proposal);
+    const struct apply_result *r = result;
+    struct js_stream *js = f->stream;
+    struct engine *e = js->engine;
+    js->copying = false;
+    js->copy_blocked = r->error != JS_OK;
+    if (e->started) copy_wake(e);
+    engine_stream_release(js);
+    engine_drop(e);
+    free(f);
+}
+
+static void copy_propose(struct js_stream *js, size_t source)
+{
+    struct engine *e = js->engine;
+    struct copy_flight *f = check_alloc(sizeof *f);
+    struct command_copy c = {
+        .stream = js->stream->id, .source = (uint32_t)source, .max = COPY_MESSAGES};
+    if (copy_config(js, source)->external_count != 0) c.origin = copy_origin(js, source)->id;
+    f->proposal.done = copy_done;
+    f->stream = engine_stream_ref(js);
+    js->copying = true;
+    engine_hold(e);
+    entry_put_copy(propose_open(e->o.group, 64), &c);
+    propose_close(e->o.group, &f->proposal);
+}
+
+static void copy_stream(struct js_stream *js)
+{
+    size_t count = stream_source_count(js->stream);
+    if (js->stream->config.sealed) return;
+    for (size_t i = 0; i < count && !js->copying && !js->copy_blocked; i++) {
+        size_t at = js->copy_at++ % count;
+        if (copy_info(js, at).lag != 0) copy_propose(js, at);
+    }
+}
+
+void copy_turn(struct engine *e)
+{
+    copy_settle(e);
+    if (!e->copy_due) return;
+    e->copy_due = false;
+    if (!e->leads || e->disk_full) return;
+    LIST_FOREACH (n, &e->copying) {
+        copy_stream(CONTAINER_OF(n, struct js_stream, copies));
+    }
+}
+
+void copy_wake(struct engine *e)
+{
+    if (e->copiers == 0) return;
+    e->copy_due = true;
+    engine_wake(e);
+}
+
+void copy_tick(struct engine *e)
+{
+    if (e->copiers == 0 || !e->leads) return;
+    LIST_FOREACH (n, &e->copying) {
+        CONTAINER_OF(n, struct js_stream, copies)->copy_blocked = false;
+    }
+    copy_wake(e);
+}
+
+static void copy_find(struct js_stream *js)
+{
+    size_t count = stream_source_count(js->stream);
+    free(js->origins);
+    js->origins = count == 0 ? NULL : check_alloc(count * sizeof *js->origins);
+    for (size_t i = 0; i < count; i++)
+        js->origins[i].account = copy_account(js, i);
+}
+
+/* Streams are made and changed seldom; then it is worked out anew who is copied from, so that a
+ * message to any other stream costs nothing. Once for all that one turn brings: thousands may come
+ * in one entry, and each would look at all others. */
+void copy_refresh(struct engine *e)
+{
+    e->copy_stale = true;
+    engine_wake(e);
+}
+
+/* While nobody copies, and it doesn't either, there is nothing to work out. */
+void copy_changed(struct engine *e, const struct stream *s)
+{
+    if (e->copiers != 0 || stream_source_count(s) != 0) copy_refresh(e);
+}
+
+static void copy_settle(struct engine *e)
+{
+    size_t was = e->copiers;
+    if (!e->copy_stale) return;
+    e->copy_stale = false;
+    e->copiers = 0;
+    LIST_FOREACH (n, &e->streams) {
+        struct js_stream *js = CONTAINER_OF(n, struct js_stream, node);
+        copy_find(js);
+        list_remove(&js->copies);
+        if (js->origins == NULL) continue;
+        list_push_back(&e->copying, &js->copies);
+        e->copiers++;
+    }
+    if (was + e->copiers == 0) return;
+    LIST_FOREACH (n, &e->streams) {
+        CONTAINER_OF(n, struct js_stream, node)->copied = false;
+    }
+    LIST_FOREACH (n, &e->streams) {
+        struct js_stream *js = CONTAINER_OF(n, struct js_stream, node);
+        for (size_t i = 0; i < stream_source_count(js->stream); i++) {
+            struct stream *origin = copy_origin(js, i);
+            if (copy_config(js, i)->external_count != 0)
+                js->origins[i].round = copy_goes_round(js, i);
+            if (origin != NULL && origin->engine != NULL)
+                ((struct js_stream *)origin->engine)->copied = true;
+        }
+        js->copy_blocked = false;
+    }
+    copy_wake(e);
+}

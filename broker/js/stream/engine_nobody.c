@@ -1,0 +1,73 @@
+/* engine_nobody.c - messages that nobody took. 'No responders' is a statement about the whole
+ * cluster's state, so a node that may lag behind looks again after a linearizable read before it
+ * says so. One that is new or was emptied lags behind by all of it, and knows of no members yet: the
+ * config says that there are others. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/common/js.h"
+
+void engine_nobody_say(struct engine *e, struct account *a, struct text to, struct text subject)
+{
+    static const struct text head = {"NATS/1.0 503\r\nNats-Subject: ", 28}, none = {0};
+    struct writer w;
+    writer_init(&w, head.bytes + subject.bytes + 4);
+    writer_put(&w, head.at, head.bytes);
+    writer_put(&w, subject.at, subject.bytes);
+    writer_put(&w, "\r\n\r\n", 4);
+    (void)engine_send(e, a, to, none, writer_all(&w), none);
+    writer_free(&w);
+}
+
+struct held {
+    struct js_read read;
+    struct engine *engine;
+    struct message m;
+};
+
+static void held_done(struct js_read *r)
+{
+    struct held *h = CONTAINER_OF(r, struct held, read);
+    struct engine *e = h->engine;
+    engine_read_end(r);
+    if (e->started) {
+        e->retrying = true;
+        size_t taken = router_publish(e->o.router, &h->m);
+        e->retrying = false;
+        if (taken == 0) engine_nobody_say(e, h->m.account, h->m.reply, h->m.subject);
+    }
+    free(h);
+}
+
+static struct text held_copy(char **at, struct text t)
+{
+    struct text out = {.at = *at, .bytes = t.bytes};
+    if (t.bytes != 0) memcpy(*at, t.at, t.bytes);
+    *at += t.bytes;
+    return out;
+}
+
+bool engine_nobody(struct engine *e, const struct message *m)
+{
+    if (e->leads || e->retrying || !e->started || m->reply.bytes == 0) return false;
+    bool asks = m->account->jetstream || m->account->links.import_count != 0;
+    struct js_account *ja = m->account->engine;
+    if (!asks || ja == NULL || e->o.cluster == NULL) return false;
+    if (engine_read_full(ja)) return true;
+    size_t bytes = sizeof(struct held) + m->subject.bytes + m->reply.bytes + m->header.bytes +
+                   m->body.bytes + 1;
+    bool exceeds = e->o.allowed != NULL && schedule_exceeds(m, e->o.allowed, e->o.ctx);
+    struct held *h = check_alloc(bytes);
+    char *at = (char *)(h + 1);
+    h->engine = e;
+    h->m = (struct message){.account = m->account,
+                            .subject = held_copy(&at, m->subject),
+                            .reply = held_copy(&at, m->reply),
+                            .header = held_copy(&at, m->header),
+                            .body = held_copy(&at, m->body),
+                            .imported = m->imported || exceeds};
+    h->read.done = held_done;
+    h->read.bytes = bytes;
+    engine_read(ja, &h->read);
+    return true;
+}

@@ -1,0 +1,468 @@
+/* fast.c - a fast batch (protocol reference 7.6): messages are stored as they come, and
+ * acknowledged every so many, so that a client publishes without a question for each.
+ *
+ * All that a message says of its batch stands in its reply subject. What came waits here, at the
+ * client's node, and goes into the log in runs: one command at a time, which apply stores until a
+ * message is refused. So nothing behind a refused message is stored before the client's rule for
+ * gaps was asked: `fail` ends the batch there, `ok` goes on behind it. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/js.h"
+#include "broker/js/stream/publish_headers.h"
+#include "store/base/json_out.h"
+
+#define FAST_ID_BYTES 64
+#define FAST_FLOW 10       /* when the client names none */
+#define FAST_FLOW_MAX 500u /* messages between two acknowledgements */
+#define FAST_PER_STREAM 1000
+#define FAST_TIMEOUT_NS (10 * NS_PER_S)
+#define FAST_SUFFIX TEXT(".$FI")
+
+enum fast_step { FAST_START, FAST_APPEND, FAST_COMMIT, FAST_MARKER, FAST_PING, FAST_STEPS };
+
+/* <prefix>.<id>.<flow>.<fail|ok>.<seq>.<step>.$FI */
+struct fast_place {
+    struct text id;
+    uint64_t flow, seq, step;
+    bool gap_ok;
+};
+
+struct fast {
+    struct list_node node; /* in js_stream.fasts */
+    struct js_stream *stream;
+    struct account *account;
+    struct wheel_entry timer;
+    bool gap_ok, committing, in_flight;
+    uint64_t got;          /* the highest sequence that came */
+    uint64_t stored;       /* all up to here is stored, or passed over */
+    uint64_t told;         /* the last acknowledgement said so */
+    uint64_t every;        /* messages between two of them */
+    uint64_t commit;       /* the message that ends it; 0: none yet, or a marker */
+    stream_seq last;       /* of the stream */
+    struct writer members; /* whole publish commands: first those in flight, then those that wait */
+    uint64_t *seqs;        /* of each */
+    size_t count, max;
+    int refused; /* what the message behind all of these is answered; 0: none was refused */
+    char detail[PUBLISH_DETAIL_BYTES];
+    char *reply; /* the newest */
+    size_t id_bytes;
+    char id[FAST_ID_BYTES];
+};
+
+/* A run in flight; it outlives its batch. */
+struct fast_run {
+    struct proposal proposal;
+    struct fast *fast; /* NULL: gone */
+    struct engine *engine;
+};
+
+/* ---- the reply subject ---- */
+
+bool fast_reply(struct text reply)
+{
+    return reply.bytes > FAST_SUFFIX.bytes && memcmp(reply.at + reply.bytes - FAST_SUFFIX.bytes,
+                                                     FAST_SUFFIX.at, FAST_SUFFIX.bytes) == 0;
+}
+
+/* Takes the last token off. */
+static struct text fast_token(struct text *rest)
+{
+    size_t at = rest->bytes;
+    while (at > 0 && rest->at[at - 1] != '.')
+        at--;
+    struct text token = {.at = rest->at + at, .bytes = rest->bytes - at};
+    rest->bytes = at == 0 ? 0 : at - 1;
+    return token;
+}
+
+static bool fast_parse(struct text reply, struct fast_place *p)
+{
+    reply.bytes -= FAST_SUFFIX.bytes;
+    if (!duration_digits(fast_token(&reply), &p->step) || p->step >= FAST_STEPS) return false;
+    if (!duration_digits(fast_token(&reply), &p->seq)) return false;
+    struct text gap = fast_token(&reply);
+    if (!duration_digits(fast_token(&reply), &p->flow)) p->flow = 0;
+    if (reply.bytes == 0) return false;
+    p->id = fast_token(&reply);
+    p->gap_ok = text_equal(gap, TEXT("ok"));
+    if (p->flow == 0) p->flow = FAST_FLOW;
+    if (p->seq == 0 || p->seq == UINT64_MAX || (!p->gap_ok && !text_equal(gap, TEXT("fail"))))
+        return false;
+    if (p->step == FAST_START) return p->seq == 1;
+    return (p->step != FAST_APPEND && p->step != FAST_MARKER) || p->seq > 1;
+}
+
+/* ---- life ---- */
+
+static void fast_free(struct fast *b)
+{
+    struct engine *e = b->stream->engine;
+    wheel_stop(e->wheel, &b->timer);
+    list_remove(&b->node);
+    b->stream->fast_count--;
+    e->fast_bytes -= b->members.bytes;
+    engine_stream_release(b->stream);
+    writer_free(&b->members);
+    free(b->seqs);
+    free(b->reply);
+    free(b);
+}
+
+/* What is in flight comes back to nobody: it is freed then. */
+static void fast_end(struct fast *b)
+{
+    if (!b->in_flight) {
+        fast_free(b);
+        return;
+    }
+    wheel_stop(b->stream->engine->wheel, &b->timer);
+    list_remove(&b->node);
+    b->committing = false;
+    b->gap_ok = false;
+    b->id_bytes = 0; /* ended */
+}
+
+void fast_end_all(struct js_stream *js)
+{
+    LIST_FOREACH_SAFE (n, next, &js->fasts) {
+        fast_end(CONTAINER_OF(n, struct fast, node));
+    }
+}
+
+static void fast_timer(struct wheel_entry *w)
+{
+    fast_end(CONTAINER_OF(w, struct fast, timer));
+}
+
+static struct fast *fast_find(struct js_stream *js, struct text id)
+{
+    LIST_FOREACH (n, &js->fasts) {
+        struct fast *b = CONTAINER_OF(n, struct fast, node);
+        if (text_equal((struct text){.at = b->id, .bytes = b->id_bytes}, id)) return b;
+    }
+    return NULL;
+}
+
+static struct fast *
+fast_new(struct js_stream *js, const struct message *m, const struct fast_place *p)
+{
+    struct fast *b = check_alloc(sizeof *b);
+    b->stream = engine_stream_ref(js);
+    b->account = m->account;
+    b->timer.cb = fast_timer;
+    b->gap_ok = p->gap_ok;
+    b->every = p->flow < FAST_FLOW_MAX ? p->flow : FAST_FLOW_MAX;
+    b->id_bytes = p->id.bytes;
+    if (p->id.bytes != 0) memcpy(b->id, p->id.at, p->id.bytes);
+    writer_init(&b->members, 0);
+    list_push_back(&js->fasts, &b->node);
+    js->fast_count++;
+    return b;
+}
+
+/* ---- answers ---- */
+
+static void fast_send(const struct fast *b, const struct writer *w)
+{
+    struct text none = {0}, body = writer_all(w);
+    (void)engine_send(b->stream->engine, b->account, text_of(b->reply), none, none, body);
+}
+
+static void fast_say(const struct fast *b,
+                     const char *type,
+                     const char *key,
+                     uint64_t value,
+                     const char *other,
+                     uint64_t other_value)
+{
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, 128);
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    json_out_string(&j, "type", type);
+    json_out_u64(&j, key, value);
+    json_out_u64(&j, other, other_value);
+    json_out_object_end(&j);
+    fast_send(b, &w);
+    writer_free(&w);
+}
+
+static void fast_say_flow(const struct fast *b)
+{
+    fast_say(b, "ack", "seq", b->told, "msgs", b->every);
+}
+
+static void fast_say_error(const struct fast *b, uint64_t seq, int code, const char *detail)
+{
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, 256);
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    json_out_string(&j, "type", "err");
+    json_out_u64(&j, "seq", seq);
+    api_error(&j, code, detail);
+    json_out_object_end(&j);
+    fast_send(b, &w);
+    writer_free(&w);
+}
+
+/* The PubAck, which ends the batch. */
+static void fast_finish(struct fast *b)
+{
+    struct writer w;
+    struct json_out j;
+    char seq[24];
+    writer_init(&w, 256);
+    writer_put(&w, b->stream->ack_head.at, b->stream->ack_head.bytes);
+    writer_put(&w, seq, duration_put_u64(seq, b->last));
+    size_t comma = w.bytes;
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    json_out_text(&j, "batch", (struct text){.at = b->id, .bytes = b->id_bytes});
+    json_out_u64(&j, "count", b->stored);
+    json_out_object_end(&j);
+    w.base[comma] = ',';
+    fast_send(b, &w);
+    writer_free(&w);
+    fast_free(b);
+}
+
+static bool fast_say_stored(struct fast *b)
+{
+    if (b->stored < b->told + b->every) return false;
+    b->told += (b->stored - b->told) / b->every * b->every;
+    fast_say_flow(b);
+    return true;
+}
+
+/* ---- into the log ---- */
+
+static void fast_done(struct proposal *p, const void *result);
+
+/* As many as one batch of the log takes, at least one. */
+static void fast_propose(struct fast *b)
+{
+    struct engine *e = b->stream->engine;
+    struct reader r = reader_of(b->members.base, b->members.bytes);
+    struct command_atomic c = {.stream = b->stream->stream->id, .run = true};
+    size_t bytes = 0;
+    while (reader_left(&r) > 0) {
+        size_t more = sizeof(uint32_t) + reader_u32(&r);
+        if (c.count > 0 && bytes + more > LIMIT_BATCH_BYTES / 2) break;
+        (void)reader_bytes(&r, more - sizeof(uint32_t));
+        bytes += more;
+        c.count++;
+    }
+    struct fast_run *run = check_alloc(sizeof *run);
+    run->proposal.done = fast_done;
+    run->fast = b;
+    run->engine = e;
+    engine_hold(e);
+    b->in_flight = true;
+    c.members = reader_of(b->members.base, bytes);
+    entry_put_atomic(propose_open(e->o.group, ENTRY_ATOMIC_HEAD_BYTES + bytes), &c);
+    propose_close(e->o.group, &run->proposal);
+}
+
+static void fast_drop(struct fast *b, size_t count)
+{
+    struct reader r = reader_of(b->members.base, b->members.bytes);
+    for (size_t i = 0; i < count; i++)
+        (void)reader_bytes(&r, reader_u32(&r));
+    size_t gone = b->members.bytes - reader_left(&r);
+    memmove(b->members.base, r.at, reader_left(&r));
+    memmove(b->seqs, b->seqs + count, (b->count - count) * sizeof *b->seqs);
+    b->members.bytes -= gone;
+    b->count -= count;
+    b->stream->engine->fast_bytes -= gone;
+}
+
+/* The message behind all that is stored was refused. False: that was the end of the batch. */
+static bool fast_refused(struct fast *b, uint64_t seq, int code, const char *detail)
+{
+    if (!b->gap_ok && seq == 1) { /* as a publish of its own */
+        publish_error(b->stream, b->account, text_of(b->reply), code, detail);
+        fast_free(b);
+        return false;
+    }
+    fast_say_error(b, seq, code, detail);
+    if (b->gap_ok) return true;
+    fast_finish(b);
+    return false;
+}
+
+/* Nothing is in flight: what comes now? */
+static void fast_go_on(struct fast *b)
+{
+    if (b->count != 0) {
+        fast_propose(b);
+        return;
+    }
+    if (b->refused != 0) {
+        int code = b->refused;
+        b->refused = 0;
+        (void)fast_refused(b, b->stored + 1, code, b->detail);
+        return;
+    }
+    if (!b->committing) return;
+    b->stored = b->got;
+    fast_finish(b);
+}
+
+static void fast_done(struct proposal *p, const void *result)
+{
+    struct fast_run *run = CONTAINER_OF(p, struct fast_run, proposal);
+    const struct apply_result *r = result;
+    struct fast *b = run->fast;
+    struct engine *e = run->engine;
+    b->in_flight = false;
+    free(run);
+    if (!e->started || b->stream->stream == NULL || b->id_bytes == 0) {
+        fast_free(b);
+        engine_drop(e);
+        return;
+    }
+    bool goes_on = true;
+    if (r->count != 0) {
+        b->stored = b->seqs[r->count - 1];
+        b->last = r->seq;
+        fast_drop(b, r->count);
+    }
+    bool last = b->committing && b->count == 0 && r->error == JS_OK;
+    if (!last) (void)fast_say_stored(b); /* else the PubAck says it */
+    if (r->error != JS_OK) {
+        uint64_t seq = b->seqs[0];
+        fast_drop(b, 1);
+        if (seq == b->commit) b->got = seq - 1; /* it isn't there */
+        goes_on = fast_refused(b, seq, r->error, r->detail);
+        if (goes_on) b->stored = seq;
+    }
+    if (goes_on) fast_go_on(b);
+    publish_pressure(e);
+    engine_drop(e);
+}
+
+/* ---- a message ---- */
+
+static void
+fast_add(struct fast *b, const struct message *m, struct publish_headers *h, uint64_t seq)
+{
+    struct writer scratch = {0};
+    size_t before = b->members.bytes;
+    struct command_publish c = publish_command(b->stream, m, h, &scratch);
+    entry_put_publish(&b->members, &c);
+    if (scratch.base != NULL) writer_free(&scratch);
+    if (b->count == b->max) {
+        b->max = b->max == 0 ? 64 : b->max * 2;
+        b->seqs = check_realloc(b->seqs, b->max * sizeof *b->seqs);
+    }
+    b->seqs[b->count++] = seq;
+    b->stream->engine->fast_bytes += b->members.bytes - before;
+}
+
+/* Messages between were lost. False: the batch ends with what came before. */
+static bool fast_gap(struct fast *b, uint64_t next, uint64_t came)
+{
+    fast_say(b, "gap", "last_seq", next, "seq", came);
+    if (b->gap_ok) return true;
+    b->committing = true;
+    if (!b->in_flight) fast_go_on(b);
+    return false;
+}
+
+static void fast_ping(struct fast *b, uint64_t seq)
+{
+    if (seq > b->got) {
+        if (!fast_gap(b, b->got + 1, seq + 1)) return;
+        b->got = seq;
+        if (b->count == 0) b->stored = seq;
+    }
+    if (!fast_say_stored(b)) fast_say_flow(b);
+}
+
+static void fast_take(struct fast *b,
+                      const struct message *m,
+                      struct publish_headers *h,
+                      const struct fast_place *p)
+{
+    char detail[PUBLISH_DETAIL_BYTES] = "";
+    if (b->committing || b->refused != 0) return; /* the end is on its way */
+    if (p->seq <= b->got) {                       /* it can't go back */
+        b->committing = true;
+        if (!b->in_flight) fast_go_on(b);
+        return;
+    }
+    if (p->seq != b->got + 1 && !fast_gap(b, b->got + 1, p->seq)) return;
+    if (p->step == FAST_COMMIT) b->commit = p->seq;
+    if (p->step == FAST_MARKER) {
+        b->got = p->seq - 1;
+    } else {
+        b->got = p->seq;
+        int code = publish_refused(b->stream, m, h, detail);
+        if (code == 0 && b->stream->engine->disk_full) code = JS_STREAM_STORE_FAILED;
+        if (code == 0) {
+            fast_add(b, m, h, p->seq);
+        } else if (b->gap_ok) {
+            fast_say_error(b, p->seq, code, detail);
+            if (p->step == FAST_COMMIT) b->got--;
+        } else {
+            b->refused = code;
+            memcpy(b->detail, detail, sizeof detail);
+        }
+    }
+    if (p->seq == 1 && p->step != FAST_COMMIT && b->refused == 0) fast_say_flow(b);
+    b->committing = p->step == FAST_COMMIT || p->step == FAST_MARKER;
+    if (!b->in_flight) fast_go_on(b);
+}
+
+static int fast_open(struct js_stream *js,
+                     const struct message *m,
+                     const struct publish_headers *h,
+                     struct fast_place *p,
+                     struct fast **out)
+{
+    const struct stream_config *c = &js->stream->config;
+    if (c->sealed) return JS_STREAM_SEALED;
+    if (c->max_msg_size >= 0 && m->header.bytes + m->body.bytes > (uint64_t)c->max_msg_size)
+        return JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM;
+    if (!c->allow_batched) return JS_BATCH_PUBLISH_DISABLED;
+    if (!fast_parse(m->reply, p)) return JS_BATCH_PUBLISH_INVALID_PATTERN;
+    if (p->id.bytes > FAST_ID_BYTES || p->id.bytes == 0) return JS_BATCH_PUBLISH_INVALID_BATCH_ID;
+    *out = fast_find(js, p->id);
+    if (*out == NULL && (p->seq != 1 || p->step == FAST_PING))
+        return JS_BATCH_PUBLISH_UNKNOWN_BATCH_ID;
+    if (*out == NULL && js->fast_count >= FAST_PER_STREAM)
+        return JS_BATCH_PUBLISH_TOO_MANY_INFLIGHT;
+    if (h->api_level_given && h->api_level > JS_API_LEVEL) {
+        if (*out != NULL) fast_end(*out);
+        return JS_REQUIRED_API_LEVEL;
+    }
+    if (*out == NULL) *out = fast_new(js, m, p);
+    return 0;
+}
+
+void fast_deliver(struct js_stream *js, const struct message *m, struct publish_headers *h)
+{
+    struct engine *e = js->engine;
+    struct fast_place place = {0};
+    struct fast *b = NULL;
+    int code = fast_open(js, m, h, &place, &b);
+    if (code != 0) {
+        publish_error(js, m->account, m->reply, code, "");
+        return;
+    }
+    free(b->reply);
+    b->reply = check_alloc(m->reply.bytes + 1);
+    memcpy(b->reply, m->reply.at, m->reply.bytes);
+    wheel_start_in(e->wheel, &b->timer, FAST_TIMEOUT_NS);
+    if (place.step == FAST_PING)
+        fast_ping(b, place.seq);
+    else
+        fast_take(b, m, h, &place);
+    publish_pressure(e);
+}

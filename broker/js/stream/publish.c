@@ -1,0 +1,415 @@
+/* publish.c - a message to a stream's subject: into the proposal, and its PubAck out (section 7).
+ *
+ * The subscription of the stream gets the message like any subscriber. Headers that decide the
+ * outcome are parsed once; the message is copied once, into the origin batch that is open; what
+ * waits for the result is a small object from a pool with the reply subject in it. No allocation,
+ * no formatted print, no look-up of the stream by name. Apply decides; the answer comes when this
+ * node has applied it. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/js.h"
+#include "broker/js/stream/publish_headers.h"
+#include "store/base/json_out.h"
+#include "store/state/counter.h"
+#include "store/state/header.h"
+
+#define PUBLISH_REPLY_BYTES 128 /* longer replies are rare: those objects aren't pooled */
+#define PUBLISH_POOL_MAX 65536
+
+struct publish {
+    struct proposal proposal;
+    struct list_node node;
+    struct js_stream *stream;
+    struct account *account;
+    struct trace *trace; /* hears what came of it */
+    struct text tail; /* of the PubAck behind the sequence, owned; at NULL: nothing special */
+    size_t reply_bytes;
+    char reply[];
+};
+
+static struct publish *publish_new(struct js_stream *js, const struct message *m)
+{
+    struct engine *e = js->engine;
+    struct publish *p;
+    bool pooled = m->reply.bytes <= PUBLISH_REPLY_BYTES;
+    if (pooled && !list_empty(&e->publish_pool)) {
+        p = CONTAINER_OF(list_pop_front(&e->publish_pool), struct publish, node);
+        e->publish_pool_count--;
+    } else {
+        p = check_alloc(sizeof *p + (pooled ? PUBLISH_REPLY_BYTES : m->reply.bytes));
+    }
+    p->stream = engine_stream_ref(js);
+    p->account = m->account;
+    p->trace = trace_ref(m->trace);
+    p->reply_bytes = m->reply.bytes;
+    if (m->reply.bytes != 0) memcpy(p->reply, m->reply.at, m->reply.bytes);
+    engine_hold(e);
+    return p;
+}
+
+static void publish_free(struct publish *p)
+{
+    struct engine *e = p->stream->engine;
+    free((void *)(uintptr_t)p->tail.at);
+    p->tail = (struct text){0};
+    trace_release(p->trace);
+    engine_stream_release(p->stream);
+    if (e->started && p->reply_bytes <= PUBLISH_REPLY_BYTES &&
+        e->publish_pool_count < PUBLISH_POOL_MAX) {
+        list_push_front(&e->publish_pool, &p->node);
+        e->publish_pool_count++;
+    } else {
+        free(p);
+    }
+    engine_drop(e);
+}
+
+void publish_pool_free(struct engine *e)
+{
+    struct list_node *at;
+    while ((at = list_pop_front(&e->publish_pool)) != NULL)
+        free(CONTAINER_OF(at, struct publish, node));
+    e->publish_pool_count = 0;
+}
+
+/* ---- answers ---- */
+
+static void publish_answer(struct engine *e,
+                           struct account *a,
+                           struct text to,
+                           struct text header,
+                           struct text body)
+{
+    (void)engine_send(e, a, to, (struct text){0}, header, body);
+}
+
+void publish_error(struct js_stream *js,
+                   struct account *a,
+                   struct text to,
+                   int code,
+                   const char *detail)
+{
+    if (to.bytes == 0 || (js->stream != NULL && js->stream->config.no_ack)) return;
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, 256);
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    api_error(&j, code, detail);
+    json_out_string(&j, "stream", js->name);
+    json_out_u64(&j, "seq", 0);
+    json_out_object_end(&j);
+    struct text body = writer_all(&w);
+    publish_answer(js->engine, a, to, (struct text){0}, body);
+    writer_free(&w);
+}
+
+static void publish_ack(struct publish *p, const struct apply_result *r)
+{
+    static const char duplicate[] = ",\"duplicate\": true}";
+    const struct text *head = &p->stream->ack_head;
+    struct text to = {.at = p->reply, .bytes = p->reply_bytes};
+    char body[2 * 6 * LIMIT_NAME_BYTES + 256]; /* the stream's name and the domain, escaped */
+    size_t n = head->bytes;
+    CHECK(n + 64 < sizeof body);
+    memcpy(body, head->at, n);
+    n += duration_put_u64(body + n, r->seq);
+    if (r->duplicate) {
+        memcpy(body + n, duplicate, sizeof duplicate - 1);
+        n += sizeof duplicate - 1;
+    } else {
+        body[n++] = '}';
+    }
+    publish_answer(p->stream->engine, p->account, to, (struct text){0}, (struct text){body, n});
+}
+
+/* With more behind the sequence, which may be long: a batch's tail, or a counter's total,
+ * {"stream":"S","seq":9,"val":"12"}. */
+static void publish_ack_more(struct publish *p, const struct apply_result *r)
+{
+    struct writer w;
+    char seq[24];
+    writer_init(&w, 256);
+    writer_put(&w, p->stream->ack_head.at, p->stream->ack_head.bytes);
+    writer_put(&w, seq, duration_put_u64(seq, r->seq));
+    if (p->tail.at != NULL) {
+        writer_put(&w, p->tail.at, p->tail.bytes);
+    } else {
+        writer_put(&w, ",\"val\":\"", 8);
+        writer_put(&w, r->val.at, r->val.bytes);
+        writer_put(&w, "\"}", 2);
+    }
+    struct text to = {.at = p->reply, .bytes = p->reply_bytes};
+    struct text body = writer_all(&w);
+    publish_answer(p->stream->engine, p->account, to, (struct text){0}, body);
+    writer_free(&w);
+}
+
+static void publish_traced(struct publish *p, const struct apply_result *r)
+{
+    char text[300];
+    const char *error = NULL;
+    if (r->error != JS_OK) error = js_errors_text(r->error, r->detail, text, sizeof text);
+    trace_stored(p->trace, p->stream->name, error);
+}
+
+/* Its stream was deleted before it got there. This node may have been behind: then there is another one
+ * for the subject by now, which its client knows of. False: it is as if there never had been any. */
+static bool publish_again(struct publish *p, struct text command)
+{
+    struct command_publish c;
+    if (p->account != p->stream->account || command.bytes == 0) return false;
+    if (entry_get_publish(reader_of(command.at, command.bytes), &c) != 0) return false;
+    struct message m = {.account = p->account,
+                        .subject = c.subject,
+                        .reply = {.at = p->reply, .bytes = p->reply_bytes},
+                        .header = c.header,
+                        .body = c.body,
+                        .imported = true}; /* nobody knows any more what its client may do */
+    return engine_nobody(p->stream->engine, &m);
+}
+
+static void publish_done(struct proposal *proposal, const void *result)
+{
+    struct publish *p = CONTAINER_OF(proposal, struct publish, proposal);
+    struct engine *e = p->stream->engine;
+    const struct apply_result *r = result;
+    struct text to = {.at = p->reply, .bytes = p->reply_bytes};
+    if (p->trace != NULL) publish_traced(p, r);
+    if (e->started && to.bytes != 0) {
+        if (r->error == JS_OK && (r->val.bytes != 0 || p->tail.at != NULL)) {
+            publish_ack_more(p, r);
+        } else if (r->error == JS_OK) {
+            publish_ack(p, r);
+        } else if (r->error == JS_STREAM_NOT_FOUND) {
+            if (!publish_again(p, r->unstored))
+                publish_answer(e, p->account, to, TEXT("NATS/1.0 503\r\n\r\n"), (struct text){0});
+        } else {
+            publish_error(p->stream, p->account, to, r->error, r->detail);
+        }
+    }
+    publish_free(p);
+}
+
+/* ---- a message ---- */
+
+/* An increment says all there is to say: nothing may be expected of the message it becomes. */
+static int publish_uncountable(const struct js_stream *js,
+                               const struct message *m,
+                               const struct publish_headers *h)
+{
+    const uint32_t others = PUBLISH_ROLLUP_SUBJECT | PUBLISH_ROLLUP_ALL | PUBLISH_EXPECT_SEQ |
+                            PUBLISH_EXPECT_SUBJECT_SEQ | PUBLISH_EXPECT_MSG_ID;
+    if (!counter_valid(h->incr)) return JS_MESSAGE_INCR_INVALID;
+    if (!js->stream->config.allow_msg_counter) return JS_MESSAGE_INCR_DISABLED;
+    if (m->body.bytes != 0) return JS_MESSAGE_INCR_PAYLOAD;
+    bool more = (h->flags & others) != 0 || h->bad_rollup.bytes != 0 ||
+                h->expect_stream.bytes != 0 || h->expect_subject.bytes != 0;
+    return more ? JS_MESSAGE_INCR_INVALID : 0;
+}
+
+int publish_refused(struct js_stream *js,
+                    const struct message *m,
+                    struct publish_headers *h,
+                    char detail[PUBLISH_DETAIL_BYTES])
+{
+    const struct stream_config *c = &js->stream->config;
+    if (m->header.bytes > LIMIT_HEADER_BYTES) return JS_STREAM_HEADER_EXCEEDS_MAXIMUM;
+    if (h->api_level_given && h->api_level > JS_API_LEVEL) return JS_REQUIRED_API_LEVEL;
+    int uncountable = (h->flags & PUBLISH_INCR) != 0 ? publish_uncountable(js, m, h) : 0;
+    if (uncountable != 0) return uncountable;
+    if (h->expect_stream.bytes != 0 && !text_equal(h->expect_stream, c->name))
+        return JS_STREAM_NOT_MATCH;
+    if ((h->flags & PUBLISH_TTL) != 0 && !c->allow_msg_ttl) return JS_MESSAGE_TTL_DISABLED;
+    if (h->bad_ttl) return JS_MESSAGE_TTL_INVALID;
+    if (h->expect_subject.bytes != 0 && (h->flags & PUBLISH_EXPECT_SUBJECT_SEQ) == 0)
+        return JS_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID;
+    int code = schedule_refused(js, m, h);
+    if (code != 0) return code;
+    if (h->bad_rollup.bytes != 0) {
+        snprintf(detail, PUBLISH_DETAIL_BYTES, "rollup value invalid: \"%.*s\"",
+                 h->bad_rollup.bytes < 40 ? (int)h->bad_rollup.bytes : 40, h->bad_rollup.at);
+        return JS_STREAM_ROLLUP_FAILED;
+    }
+    return 0;
+}
+
+/* A status line isn't stored, and a schedule says that it rolls up. Copied only then: it is rare.
+ */
+static struct text
+publish_clean(struct text header, const struct publish_headers *h, struct writer *w)
+{
+    if (h->line_bytes <= 10 && !h->add_rollup) return header;
+    writer_init(w, header.bytes + 32);
+    writer_put(w, "NATS/1.0\r\n", 10);
+    writer_put(w, header.at + h->line_bytes, header.bytes - h->line_bytes);
+    if (h->add_rollup) {
+        w->bytes -= 2; /* the blank line */
+        writer_put(w, "Nats-Rollup: sub\r\n\r\n", 20);
+    }
+    return writer_all(w);
+}
+
+/* While a marker of its subject is there, a message that ends leaves none, and who watches the key
+ * wouldn't hear of its second end. So each lives as long as a marker, as in nats-server. Where a
+ * subject has one message no marker is beside it. 0: it lives as long as it says. */
+static int64_t publish_longer(const struct stream_config *c, const struct publish_headers *h)
+{
+    int64_t least = c->subject_delete_marker_ttl_ns / (int64_t)NS_PER_S * (int64_t)NS_PER_S;
+    return c->max_msgs_per_subject != 1 && h->ttl_ns > 0 && h->ttl_ns < least ? least : 0;
+}
+
+/* The header with another TTL; it may lie in w. */
+static struct text publish_live(struct text header, int64_t ttl_ns, struct writer *w)
+{
+    static const char *const drops[] = {"Nats-TTL:", NULL};
+    char line[64];
+    struct writer out;
+    int n = snprintf(line, sizeof line, "Nats-TTL: %" PRId64 "\r\n\r\n", ttl_ns / (int64_t)NS_PER_S);
+    writer_init(&out, header.bytes + sizeof line);
+    header_put_without(&out, header, drops);
+    out.bytes -= 2; /* the blank line */
+    writer_put(&out, line, (size_t)n);
+    if (w->base != NULL) writer_free(w);
+    *w = out;
+    return writer_all(w);
+}
+
+struct command_publish publish_command(const struct js_stream *js,
+                                       const struct message *m,
+                                       const struct publish_headers *h,
+                                       struct writer *scratch)
+{
+    struct text header = publish_clean(m->header, h, scratch);
+    int64_t longer_ns = publish_longer(&js->stream->config, h);
+    if (longer_ns != 0) header = publish_live(header, longer_ns, scratch);
+    return (struct command_publish){
+        .stream = js->stream->id,
+        .flags = h->flags,
+        .subject = m->deliver.bytes != 0 ? m->deliver : m->subject,
+        .header = header,
+        .body = m->body,
+        .msg_id = h->msg_id,
+        .expect_msg_id = h->expect_msg_id,
+        .expect_subject = h->expect_subject,
+        .incr = h->incr,
+        .scheduler = h->schedule.scheduler,
+        .due_ns = h->due_ns,
+        .expect_seq = h->expect_seq,
+        .expect_subject_seq = h->expect_subject_seq,
+        .ttl_ns = longer_ns != 0 ? longer_ns : h->ttl_ns,
+    };
+}
+
+struct proposal *publish_await(struct js_stream *js, const struct message *m, struct text tail)
+{
+    bool silent = m->reply.bytes == 0 || js->stream->config.no_ack;
+    if (silent && m->trace == NULL) return NULL;
+    struct publish *p = publish_new(js, m);
+    if (silent) p->reply_bytes = 0;
+    p->proposal = (struct proposal){.done = publish_done};
+    if (tail.bytes != 0) {
+        char *own = check_alloc(tail.bytes);
+        memcpy(own, tail.at, tail.bytes);
+        p->tail = (struct text){.at = own, .bytes = tail.bytes};
+    }
+    return &p->proposal;
+}
+
+static void
+publish_propose(struct js_stream *js, const struct message *m, const struct publish_headers *h)
+{
+    struct group *group = js->engine->o.group;
+    struct writer scratch = {0};
+    struct command_publish c = publish_command(js, m, h, &scratch);
+    struct proposal *answer = publish_await(js, m, (struct text){0});
+    entry_put_publish(propose_open(group, entry_publish_bytes(&c)), &c);
+    propose_close(group, answer);
+    if (scratch.base != NULL) writer_free(&scratch);
+}
+
+/* What came from another account says who sent it: that is for services, it isn't stored. */
+static struct text publish_anonymous(struct text header, struct writer *w)
+{
+    static const char info[] = "\r\nNats-Request-Info:";
+    const char *at = memmem(header.at, header.bytes, info, sizeof info - 1);
+    if (at == NULL) return header;
+    const char *end = header.at + header.bytes,
+               *next = memmem(at + 2, (size_t)(end - at - 2), "\r\n", 2);
+    if (next == NULL) return header;
+    writer_init(w, header.bytes);
+    writer_put(w, header.at, (size_t)(at - header.at));
+    writer_put(w, next, (size_t)(end - next));
+    if (w->bytes <= sizeof "NATS/1.0\r\n\r\n" - 1) return (struct text){0};
+    return writer_all(w);
+}
+
+static bool publish_take(struct js_stream *js, const struct message *m)
+{
+    struct publish_headers h = {0};
+    char detail[PUBLISH_DETAIL_BYTES] = "";
+    if (m->header.bytes != 0) publish_headers_parse(m->header, &h);
+    bool only = trace_only(m->trace); /* a batch, too, stores nothing then */
+    if (!only && fast_reply(m->reply)) {
+        fast_deliver(js, m, &h);
+        return true;
+    }
+    if (m->header.bytes != 0) {
+        if (!only && h.batch_id.bytes != 0) {
+            atomic_deliver(js, m, &h);
+            return true;
+        }
+        int code = publish_refused(js, m, &h, detail);
+        if (code != 0) {
+            char text[300];
+            if (m->trace != NULL)
+                trace_stored(m->trace, js->name, js_errors_text(code, detail, text, sizeof text));
+            publish_error(js, m->account, m->reply, code, detail);
+            return true;
+        }
+        if (only) {
+            trace_stored(m->trace, js->name, NULL);
+            return true;
+        }
+    }
+    if (js->engine->disk_full) {
+        publish_error(js, m->account, m->reply, JS_STREAM_STORE_FAILED, "no disk space left");
+        return true;
+    }
+    publish_propose(js, m, &h);
+    publish_pressure(js->engine);
+    return true;
+}
+
+bool publish_deliver(struct sub *s, const struct message *m)
+{
+    if (!m->imported || m->header.bytes == 0) return publish_take(s->owner, m);
+    struct message own = *m;
+    struct writer scratch = {0};
+    own.header = publish_anonymous(m->header, &scratch);
+    bool taken = publish_take(s->owner, &own);
+    if (scratch.base != NULL) writer_free(&scratch);
+    return taken;
+}
+
+void publish_disk_full(struct engine *e, bool full)
+{
+    e->disk_full = full;
+    if (!full) copy_wake(e);
+}
+
+/* Publishers are held above the budget and let go at half of it. */
+void publish_pressure(struct engine *e)
+{
+    if (e->o.pressure == NULL) return;
+    uint64_t bytes = propose_outstanding(e->o.group) + e->fast_bytes;
+    bool hold = e->pressed ? bytes > JS_PRESSURE_BYTES / 2 : bytes > JS_PRESSURE_BYTES;
+    if (hold == e->pressed) return;
+    e->pressed = hold;
+    e->o.pressure(e->o.ctx, hold);
+}

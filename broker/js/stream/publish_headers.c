@@ -1,0 +1,191 @@
+#include "broker/js/stream/publish_headers.h"
+
+#include <strings.h>
+
+#include "broker/js/codec/duration.h"
+#include "store/base/limits.h"
+
+#define HEADERS_LINE_BYTES 10 /* NATS/1.0 and CRLF */
+
+enum header_id {
+    HEADER_TEXT, /* kept as it is */
+    HEADER_MSG_ID,
+    HEADER_EXPECT_SEQ,
+    HEADER_EXPECT_SUBJECT_SEQ,
+    HEADER_EXPECT_MSG_ID,
+    HEADER_ROLLUP,
+    HEADER_TTL,
+    HEADER_API_LEVEL,
+    HEADER_COUNTER,
+    HEADER_SOURCE,
+};
+#define AT(member) offsetof(struct publish_headers, member)
+static const struct header_row {
+    struct text key; /* behind Nats- */
+    enum header_id id;
+    size_t at; /* of a text */
+} header_rows[] = {
+    {{"Msg-Id", 6}, HEADER_MSG_ID, 0},
+    {{"Expected-Stream", 15}, HEADER_TEXT, AT(expect_stream)},
+    {{"Expected-Last-Sequence", 22}, HEADER_EXPECT_SEQ, 0},
+    {{"Expected-Last-Subject-Sequence", 30}, HEADER_EXPECT_SUBJECT_SEQ, 0},
+    {{"Expected-Last-Subject-Sequence-Subject", 38}, HEADER_TEXT, AT(expect_subject)},
+    {{"Expected-Last-Msg-Id", 20}, HEADER_EXPECT_MSG_ID, 0},
+    {{"Rollup", 6}, HEADER_ROLLUP, 0},
+    {{"TTL", 3}, HEADER_TTL, 0},
+    {{"Required-Api-Level", 18}, HEADER_API_LEVEL, 0},
+    {{"Incr", 4}, HEADER_COUNTER, 0},
+    {{"Batch-Id", 8}, HEADER_TEXT, AT(batch_id)},
+    {{"Batch-Sequence", 14}, HEADER_TEXT, AT(batch_seq)},
+    {{"Batch-Commit", 12}, HEADER_TEXT, AT(batch_commit)},
+    {{"Schedule", 8}, HEADER_TEXT, AT(schedule.pattern)},
+    {{"Schedule-Target", 15}, HEADER_TEXT, AT(schedule.target)},
+    {{"Schedule-Source", 15}, HEADER_TEXT, AT(schedule.source)},
+    {{"Schedule-TTL", 12}, HEADER_TEXT, AT(schedule.ttl)},
+    {{"Schedule-Rollup", 15}, HEADER_TEXT, AT(schedule.rollup)},
+    {{"Schedule-Time-Zone", 18}, HEADER_TEXT, AT(schedule.zone)},
+    {{"Schedule-Next", 13}, HEADER_TEXT, AT(schedule.next)},
+    {{"Scheduler", 9}, HEADER_TEXT, AT(schedule.scheduler)},
+    {{"Stream-Source", 13}, HEADER_SOURCE, 0},
+};
+static_assert(ARRAY_COUNT(header_rows) <= 32, "those seen are bits");
+
+/* Takes one line off *rest, without its CRLF. False at the blank line or the end. */
+static bool header_line(struct text *rest, struct text *line)
+{
+    const char *lf = rest->bytes == 0 ? NULL : memchr(rest->at, '\n', rest->bytes);
+    if (lf == NULL) return false;
+    size_t bytes = (size_t)(lf - rest->at) + 1;
+    *line = (struct text){.at = rest->at, .bytes = bytes - 1};
+    if (line->bytes != 0 && line->at[line->bytes - 1] == '\r') line->bytes--;
+    rest->at += bytes;
+    rest->bytes -= bytes;
+    return line->bytes != 0;
+}
+
+static bool header_split(struct text line, struct text *key, struct text *value)
+{
+    const char *colon = memchr(line.at, ':', line.bytes);
+    if (colon == NULL) return false;
+    size_t bytes = (size_t)(colon - line.at);
+    *key = (struct text){.at = line.at, .bytes = bytes};
+    *value = text_trim((struct text){.at = colon + 1, .bytes = line.bytes - bytes - 1}, " \t");
+    return true;
+}
+
+static void header_rollup(struct publish_headers *h, struct text value)
+{
+    if (value.bytes == 3 && strncasecmp(value.at, "sub", 3) == 0) {
+        h->flags |= PUBLISH_ROLLUP_SUBJECT;
+    } else if (value.bytes == 3 && strncasecmp(value.at, "all", 3) == 0) {
+        h->flags |= PUBLISH_ROLLUP_ALL;
+    } else {
+        h->bad_rollup = value;
+    }
+}
+
+bool publish_headers_ttl(struct text value, int64_t *ns)
+{
+    uint64_t seconds = 0;
+    if (value.bytes == 5 && strncasecmp(value.at, "never", 5) == 0) {
+        *ns = -1;
+    } else if (duration_parse(value, ns)) {
+        bool good = *ns >= (int64_t)NS_PER_S;
+        *ns = *ns / (int64_t)NS_PER_S * (int64_t)NS_PER_S;
+        return good;
+    } else if (duration_digits(value, &seconds) && seconds < INT64_MAX / NS_PER_S) {
+        *ns = (int64_t)(seconds * NS_PER_S);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* 0 seconds: as if it weren't there. */
+static void header_ttl(struct publish_headers *h, struct text value)
+{
+    h->bad_ttl = !publish_headers_ttl(value, &h->ttl_ns);
+    if (h->bad_ttl || h->ttl_ns != 0) h->flags |= PUBLISH_TTL;
+}
+
+/* What isn't a number can't be the stream's sequence: it is refused as the wrong one. */
+static uint64_t header_number(struct text value)
+{
+    uint64_t v;
+    return duration_digits(value, &v) ? v : UINT64_MAX;
+}
+
+static void header_take(struct publish_headers *h, const struct header_row *row, struct text value)
+{
+    switch (row->id) {
+    case HEADER_TEXT:
+        *(struct text *)((char *)h + row->at) = value;
+        return;
+    case HEADER_MSG_ID:
+        h->flags |= PUBLISH_MSG_ID;
+        h->msg_id = value;
+        return;
+    case HEADER_EXPECT_SEQ:
+        h->flags |= PUBLISH_EXPECT_SEQ;
+        h->expect_seq = header_number(value);
+        return;
+    case HEADER_EXPECT_SUBJECT_SEQ:
+        h->flags |= PUBLISH_EXPECT_SUBJECT_SEQ;
+        h->expect_subject_seq = header_number(value);
+        return;
+    case HEADER_EXPECT_MSG_ID:
+        h->flags |= PUBLISH_EXPECT_MSG_ID;
+        h->expect_msg_id = value;
+        return;
+    case HEADER_ROLLUP:
+        header_rollup(h, value);
+        return;
+    case HEADER_TTL:
+        header_ttl(h, value);
+        return;
+    case HEADER_API_LEVEL:
+        h->api_level_given = true;
+        h->api_level = header_number(value);
+        return;
+    case HEADER_COUNTER:
+        h->flags |= PUBLISH_INCR;
+        h->incr = value;
+        return;
+    case HEADER_SOURCE:
+        h->source = true;
+        return;
+    }
+}
+
+void publish_headers_parse(struct text header, struct publish_headers *out)
+{
+    *out = (struct publish_headers){0};
+    struct text rest = header, line, key, value;
+    uint32_t seen = 0;
+    (void)header_line(&rest, &line);
+    out->line_bytes = header.bytes - rest.bytes;
+    while (header_line(&rest, &line)) {
+        if (line.bytes < 8 || memcmp(line.at, "Nats-", 5) != 0) continue;
+        if (!header_split(line, &key, &value)) continue;
+        key.at += 5;
+        key.bytes -= 5;
+        for (const struct header_row *r = header_rows; r < ARRAY_END(header_rows); r++) {
+            if (!text_equal(key, r->key)) continue;
+            uint32_t bit = UINT32_C(1) << (r - header_rows);
+            bool counts = value.bytes != 0 || r->id == HEADER_TEXT;
+            if ((seen & bit) == 0 && counts) header_take(out, r, value);
+            seen |= bit;
+            break;
+        }
+    }
+}
+
+struct text publish_headers_find(struct text header, struct text wanted)
+{
+    struct text rest = header, line, key, value;
+    (void)header_line(&rest, &line);
+    while (header_line(&rest, &line)) {
+        if (header_split(line, &key, &value) && text_equal(key, wanted)) return value;
+    }
+    return (struct text){0};
+}

@@ -1,0 +1,93 @@
+/* restore_test.c - snapshots and restores as a client sees them. */
+#include "broker/js/common/js.h"
+#include "store/state/backup.h"
+#include "tests/unit/broker/js/js_world.h"
+
+/* Each holds buffers, and nothing but its client ends it soon. */
+static void an_account_has_so_many_transfers_and_no_more(void **test)
+{
+    (void)test;
+    static struct inbox chunks;
+    char name[100], body[200], big[3000];
+    memset(big, 'x', sizeof big);
+    big[sizeof big - 1] = '\0';
+    stream("S", ",'subjects':['b']");
+    publish("b", big);
+    inbox_open(&chunks, "d.chunks", NULL);
+    for (unsigned i = 0; i <= JS_TRANSFERS_MAX; i++) {
+        const char *answer =
+            request("$JS.API.STREAM.SNAPSHOT.S",
+                    json("{'deliver_subject':'d.chunks','chunk_size':1,'window_size':1}"));
+        bool full = strstr(answer, json("'err_code':10023")) != NULL;
+        assert_int_equal(full, i == JS_TRANSFERS_MAX);
+    }
+    for (unsigned i = 0; i <= JS_TRANSFERS_MAX; i++) {
+        snprintf(name, sizeof name, "$JS.API.STREAM.RESTORE.R%u", i);
+        snprintf(body, sizeof body, "{'config':{'name':'R%u'},'state':{}}", i);
+        const char *answer = request(name, json(body));
+        bool full = strstr(answer, json("'err_code':10023")) != NULL;
+        if (full == (strstr(answer, "deliver_subject") != NULL)) fail_msg("%u: %s", i, answer);
+        assert_int_equal(full, i == JS_TRANSFERS_MAX);
+    }
+    world_wait(6 * NS_PER_S); /* nobody goes on: they end */
+    assert_holds(request("$JS.API.STREAM.RESTORE.R", json("{'config':{'name':'R'},'state':{}}")),
+                 "deliver_subject");
+    inbox_close(&chunks);
+}
+
+static void restore(enum restore_step step, uint32_t stream, struct text records)
+{
+    struct command_restore c = {.step = (uint8_t)step,
+                                .stream = stream,
+                                .account = text_of(world->account->name),
+                                .config = text_of(json("{'name':'S','subjects':['s'],"
+                                                       "'retention':'workqueue'}")),
+                                .records = records};
+    entry_put_restore(propose_open(NULL, 0), &c);
+    propose_close(NULL, NULL);
+    world_turn();
+}
+
+/* Until the stream is complete it keeps what is acked: a work queue would keep that for ever. */
+static void who_listens_gets_nothing_before_the_stream_is_complete(void **test)
+{
+    (void)test;
+    static struct inbox d;
+    struct writer records;
+    struct store_msg m = {.seq = 1, .time_ns = 1, .subject = TEXT("s"), .body = TEXT("x")};
+    struct consumer_pending p = {.sseq = 1, .cseq = 1, .first_cseq = 1, .deliveries = 1};
+    struct consumer c = {.num_pending = 1, .pending = &p, .pending_count = 1};
+    c.delivered.sseq = c.delivered.cseq = 1;
+    const char *config = json("{'durable_name':'c','ack_policy':'explicit','deliver_subject':'d'}");
+    assert_int_equal(consumer_config_read(text_of(config), &c.config), 0);
+    writer_init(&records, 0);
+    backup_put_message(&records, &m);
+    m.seq = 2;
+    backup_put_message(&records, &m);
+    backup_put_consumer(&records, &c);
+    backup_put_end(&records, 2, 2);
+    consumer_config_free(&c.config);
+    inbox_open(&d, "d", NULL);
+    restore(RESTORE_BEGIN, 0, (struct text){0});
+    struct stream *s = state_stream(world->state, text_of(world->account->name), TEXT("S"));
+    restore(RESTORE_RECORDS, s->id, writer_all(&records));
+    world_wait(5 * NS_PER_S);
+    assert_int_equal(d.count, 0);
+    assert_int_equal(publish_with("$JS.ACK.S.c.1.1.1.1.0", NULL, NULL, ""), 0);
+    restore(RESTORE_FINISH, s->id, (struct text){0});
+    assert_int_equal(d.count, 2);
+    publish("$JS.ACK.S.c.1.1.1.1.0", "");
+    publish("$JS.ACK.S.c.1.2.1.1.0", "");
+    assert_int_equal(stream_counts(s).msgs, 0);
+    inbox_close(&d);
+    writer_free(&records);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WORLD_TEST(an_account_has_so_many_transfers_and_no_more),
+        WORLD_TEST(who_listens_gets_nothing_before_the_stream_is_complete),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
