@@ -33,8 +33,7 @@ def last_year(client):
 
 
 def test_a_leader_with_a_wrong_clock_gives_messages_the_time_of_the_others(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     library = env.file("clock.so", "")
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, env.file("clock.c", SOURCE)], check=True)
     ahead = env.file("ahead", "")

@@ -543,8 +543,7 @@ def test_a_consumer_goes_on_when_its_leader_is_killed(env):
 
 def test_a_watcher_hears_at_once_that_its_node_is_gone(env):
     """Its client listens to the same inbox elsewhere, and answers a gap by asking for another consumer."""
-    if not env.is_gannet():
-        env.not_yet("waits for missing heartbeats")
+    env.only_gannet()
     nodes = three(env)
     make(nodes[0])
     client = nodes[0].client()

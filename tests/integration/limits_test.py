@@ -143,8 +143,7 @@ def tables(node):
 
 def crowded(env, come, *args):
     """Who takes all descriptors must be refused: a node that can't make a file of its store ends. come: one more."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     node = env.server(*args)
     node.stop()
     command = node.command

@@ -69,8 +69,7 @@ def voters(node, count):
 
 
 def test_one_grows_to_three_by_config(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     conf = env.file("accounts.conf", ACCOUNTS)
     first = alone(env, "n1", "-c", conf)
     servers.wait_jetstream(first)
@@ -102,8 +101,7 @@ def test_one_grows_to_three_by_config(env):
 
 
 def test_three_become_five_by_config_and_three_by_command(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     conf = env.file("accounts.conf", ACCOUNTS)
     nodes = list(env.cluster(3, "-c", conf).wait_jetstream())
     make(nodes[0])
@@ -175,8 +173,7 @@ def test_leaders_step_down_and_prefer(env):
 
 def test_who_was_alone_is_known_by_its_new_name(env):
     """A single node needs no name; a cluster asks for one, and takes its place when it comes back empty."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     first = env.server(name="alone")
     make(first, num_replicas=1)
     first.client().js_pub("s.1", "kept")
@@ -219,8 +216,7 @@ def ran_alone(env, count):
 
 
 def test_two_that_ran_alone_are_no_cluster_and_say_so(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = ran_alone(env, 2)
     monitors = [servers.free_port() for _ in range(2)]
 
@@ -248,8 +244,7 @@ def test_two_that_ran_alone_are_no_cluster_and_say_so(env):
 
 
 def test_an_emptied_node_joins_one_of_two_that_ran_alone(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = ran_alone(env, 3)
     for node in nodes:
         node.start(wait=False)
@@ -282,8 +277,7 @@ def test_an_emptied_node_joins_one_of_two_that_ran_alone(env):
 
 
 def test_a_removed_server_is_told_and_joins_again_when_emptied(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS))
     nodes.wait_jetstream()
     make(nodes[0])
@@ -337,8 +331,7 @@ def test_a_removed_server_is_told_and_joins_again_when_emptied(env):
 
 def test_each_node_in_turn_loses_its_disk_under_load(env):
     """Once all have been started again a log alone doesn't do: who comes back starts from a checkpoint."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS))
     nodes.wait_jetstream()
     make(nodes[0])

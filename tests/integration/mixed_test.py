@@ -199,8 +199,7 @@ def test_none_of_its_requests_is_lost_when_others_restart(env):
 
 
 def test_its_clients_are_refused_before_memory_ends(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     c, other, nodes = without(env)
     c.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "num_replicas": 2})
     other.api("STREAM.INFO.S")  # its node has the stream, too, before the leader stops

@@ -31,8 +31,7 @@ def publish(nodes, count):
 
 
 def test_one_of_three_is_left_and_the_others_join_it_empty(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     acked = publish(nodes, 300)
     check_kept(acked, nodes)
@@ -57,8 +56,7 @@ def test_one_of_three_is_left_and_the_others_join_it_empty(env):
 
 
 def test_a_member_whose_config_names_no_cluster_says_so_and_serves_core_clients(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     acked = publish(nodes, 10)
     for node in nodes:
@@ -91,8 +89,7 @@ def health(node, asked=None):
 
 def test_two_of_three_came_back_empty_and_the_third_says_what_to_do(env):
     """What only the two had may be lost, or on disks that turn up again: no node decides that."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     acked = publish(nodes, 100)
     check_kept(acked, nodes)
@@ -116,8 +113,7 @@ def test_two_of_three_came_back_empty_and_the_third_says_what_to_do(env):
 
 def test_a_node_without_a_vote_has_all_that_is_left(env):
     """A second node stays without one. The last leader's name is all that it knows of: that is none."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     conf = env.file("accounts.conf", ACCOUNTS)
     first = alone(env, "n1", "-c", conf)
     servers.wait_jetstream(first)
@@ -138,8 +134,7 @@ def test_a_node_without_a_vote_has_all_that_is_left(env):
 
 def test_who_was_given_up_and_comes_back_joins_as_somebody_new(env):
     """Together they would be a majority of what was: they must not go on as that."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     acked = publish(nodes, 100)
     check_kept(acked, nodes)
@@ -164,8 +159,7 @@ def test_who_was_given_up_and_comes_back_joins_as_somebody_new(env):
 
 def test_a_cluster_at_work_gives_way_to_nobody(env):
     """Somebody took a stopped node for all that was left."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     started = time.monotonic()
     acked = publish(nodes, 100)
@@ -183,8 +177,7 @@ def test_a_cluster_at_work_gives_way_to_nobody(env):
 
 
 def test_who_waited_for_the_others_state_goes_on_with_its_own(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     acked = publish(nodes, 100)
     check_kept(acked, nodes)
@@ -197,8 +190,7 @@ def test_who_waited_for_the_others_state_goes_on_with_its_own(env):
 
 
 def test_only_a_member_can_go_on_alone(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     node = env.server("--cluster_name", "c1", "--cluster", f"nats://127.0.0.1:{servers.free_port()}", "--routes",
                       f"nats://127.0.0.1:{servers.free_port()}")
     node.stop()
@@ -224,16 +216,14 @@ def put_back_older_copy(old, other):
 
 
 def test_a_store_put_back_from_an_older_copy_is_filled_anew(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes = begin(env)
     put_back_older_copy(nodes[2], nodes[0])
 
 
 def test_a_seeds_store_put_back_from_an_older_copy_is_filled_anew(env):
     """It calls nobody: the others tell it."""
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     conf = env.file("accounts.conf", ACCOUNTS)
     seed = alone(env, "n1", "-c", conf)
     servers.wait_jetstream(seed)

@@ -46,10 +46,10 @@ class Env:
     def is_gannet(self):
         return os.path.basename(os.path.realpath(self.binary)) == "gannet"
 
-    def not_yet(self, what):
-        """Skips on Gannet what it doesn't do so far; others are judged all the same."""
-        if self.is_gannet():
-            raise Skip(f"Gannet doesn't {what} yet")
+    def only_gannet(self):
+        """Skips a test of Gannet's own behaviour when another server is under test."""
+        if not self.is_gannet():
+            raise Skip("tests behaviour that only Gannet has")
 
     def close(self):
         for one in self.started:
