@@ -13,6 +13,6 @@
 #include "store/state/level.h"
 
 const struct level_build level_build = {
-    .speaks = LEVEL_DELIVER_NEXT,
+    .speaks = LEVEL_NEWEST,
     .commands = {[COMMAND_DELIVER_NEXT] = LEVEL_DELIVER_NEXT},
 };

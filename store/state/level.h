@@ -32,6 +32,7 @@
 #define LEVEL_COPY 3
 #define LEVEL_ROLLUP 3
 #define LEVEL_SWEEP 3
+#define LEVEL_NEWEST 4
 
 struct level_build {
     uint32_t speaks;                 /* the highest level that this build knows */

@@ -3,7 +3,7 @@
 #include "store/state/level.h"
 
 const struct level_build level_build = {
-    .speaks = LEVEL_DELIVER_NEXT + 1,
+    .speaks = LEVEL_NEWEST + 1,
     .commands = {[COMMAND_DELIVER_NEXT] = LEVEL_DELIVER_NEXT,
-                 [COMMAND_CONSUMER_RESET] = LEVEL_DELIVER_NEXT + 1},
+                 [COMMAND_CONSUMER_RESET] = LEVEL_NEWEST + 1},
 };

@@ -57,8 +57,7 @@ def finish(nodes, publisher):
 
 
 def test_a_rolling_upgrade_can_be_taken_back_half_way(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes, publisher = begin(env)
     for node in nodes[:2]:
         start_as(node, next_version(env), publisher)
@@ -73,8 +72,7 @@ def test_a_rolling_upgrade_can_be_taken_back_half_way(env):
 
 
 def test_what_is_new_works_when_all_are_upgraded_and_none_goes_back(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     nodes, publisher = begin(env)
     for node in nodes:
         start_as(node, next_version(env), publisher)
@@ -85,7 +83,7 @@ def test_what_is_new_works_when_all_are_upgraded_and_none_goes_back(env):
     old.binary = env.binary
     old.start(wait=False)
     assert old.process.wait(20) == 1
-    assert "is of feature level 4, this version speaks 3: start a later version" in old.log()
+    assert "is of feature level 5, this version speaks 4: start a later version" in old.log()
     old.wipe()
     old.start()
     eventually(lambda: "its version is older than what this cluster has stored" in old.log(), 20, "the refusal")
@@ -99,8 +97,7 @@ def test_what_is_new_works_when_all_are_upgraded_and_none_goes_back(env):
 
 
 def test_a_node_alone_knows_what_is_new_at_once(env):
-    if not env.is_gannet():
-        env.not_yet("matter here")
+    env.only_gannet()
     node = env.server(start=False)
     node.binary = next_version(env)
     node.start()
