@@ -35,15 +35,36 @@ static _Noreturn void die(enum exit_reason reason)
 
 void check_failed(const char *file, int line, const char *what)
 {
-    logger_line(LOGGER_FTL, LOG_NONE, "%s:%d: not true: %s", file, line, what);
+    logger_line(LOGGER_FTL, LOG_BUG, "%s:%d: not true: %s", file, line, what);
     die(EXIT_BUG);
 }
 
 void check_failed_eq(const char *file, int line, const char *what, uint64_t a, uint64_t b)
 {
-    logger_line(LOGGER_FTL, LOG_NONE, "%s:%d: not true: %s (%llu, %llu)", file, line, what,
+    logger_line(LOGGER_FTL, LOG_BUG, "%s:%d: not true: %s (%llu, %llu)", file, line, what,
                 (unsigned long long)a, (unsigned long long)b);
     die(EXIT_BUG);
+}
+
+static const struct logger_code *code_of(enum exit_reason reason)
+{
+    switch (reason) {
+    case EXIT_USAGE:
+        return LOG_START;
+    case EXIT_MEMORY:
+        return LOG_MEMORY;
+    case EXIT_DISK:
+        return LOG_DISK;
+    case EXIT_CORRUPT:
+        return LOG_CORRUPT;
+    case EXIT_RAFT:
+        return LOG_RAFT_STOPPED;
+    case EXIT_FENCED:
+        return LOG_FENCED;
+    case EXIT_BUG:
+        break;
+    }
+    return LOG_BUG;
 }
 
 void check_fatal(enum exit_reason reason, const char *fmt, ...)
@@ -53,7 +74,7 @@ void check_fatal(enum exit_reason reason, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    logger_line(LOGGER_FTL, LOG_NONE, "%s", text);
+    logger_line(LOGGER_FTL, code_of(reason), "%s", text);
     if (on_fatal.hear != NULL) on_fatal.hear(on_fatal.ctx, reason, text);
     die(reason);
 }

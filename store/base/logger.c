@@ -17,6 +17,7 @@
 #include "store/base/err.h"
 #include "store/base/json_out.h"
 
+#define CODE_BYTES 80
 #define LINE_BYTES 8192
 #define PATH_BYTES 4096
 
@@ -41,11 +42,6 @@ static const struct level_row {
     [LOGGER_DBG] = {"DBG", "debug"}, [LOGGER_TRC] = {"TRC", "trace"},
 };
 
-static const char *const code_words[] = {
-#define LOGGER_CODE_ROW(name, word, meaning) [LOG_##name] = (word),
-    LOGGER_CODE_TABLE(LOGGER_CODE_ROW)
-#undef LOGGER_CODE_ROW
-};
 
 static int file_open(const char *path, uint64_t *bytes)
 {
@@ -212,16 +208,20 @@ static void write_json(enum logger_level level, const char *text)
 }
 
 /* Formats into line from `at` on; returns the bytes in all, with room left for the newline. */
-static size_t format(char *line, size_t at, enum logger_code code, const char *fmt, va_list args)
+static size_t
+format(char *line, size_t at, const struct logger_code *code, const char *fmt, va_list args)
 {
     const size_t end = LINE_BYTES - 2;
     int n = vsnprintf(line + at, end - at, fmt, args);
     at += n < 0 ? 0 : (size_t)n < end - at ? (size_t)n : end - at - 1;
-    const char *word = code_words[code];
-    size_t word_bytes = strlen(word) + 3;
-    if (word[0] == 0) return at;
+    if (code == NULL) return at;
+    char words[CODE_BYTES];
+    n = code->wider == NULL ? snprintf(words, sizeof words, " (%s)", code->word)
+                            : snprintf(words, sizeof words, " (%s) (%s)", code->word, code->wider);
+    size_t word_bytes = (size_t)n < sizeof words ? (size_t)n : sizeof words - 1;
     if (at + word_bytes > end) at = end - word_bytes;
-    return at + (size_t)snprintf(line + at, word_bytes + 1, " (%s)", word);
+    memcpy(line + at, words, word_bytes);
+    return at + word_bytes;
 }
 
 /* What a client calls itself may stand in a line: it must not begin another one, nor steer a
@@ -236,7 +236,7 @@ static void make_plain(char *line, const char *end)
     }
 }
 
-void logger_line(enum logger_level level, enum logger_code code, const char *fmt, ...)
+void logger_line(enum logger_level level, const struct logger_code *code, const char *fmt, ...)
 {
     char line[LINE_BYTES];
     va_list args;

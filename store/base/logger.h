@@ -26,11 +26,14 @@ struct logger_options {
 NODISCARD int logger_open(const struct logger_options *options);
 void logger_reopen(void); /* SIGUSR1: after a rotation by somebody else */
 bool logger_wants(enum logger_level level);
-void logger_line(enum logger_level level, enum logger_code code, const char *fmt, ...) PRINTF_LIKE(3, 4);
+void logger_line(enum logger_level level, const struct logger_code *code, const char *fmt, ...)
+    PRINTF_LIKE(3, 4);
 /* Tests and the simulator: lines go there instead. NULL: back. */
 void logger_redirect(void (*to)(enum logger_level level, const char *line));
 
 #define LOG(level, ...)                                                                            \
-    (logger_wants(LOGGER_##level) ? logger_line(LOGGER_##level, LOG_NONE, __VA_ARGS__) : (void)0)
+    (logger_wants(LOGGER_##level) ? logger_line(LOGGER_##level, NULL, __VA_ARGS__) : (void)0)
+/* A warning or error in nats-server's own words, which tools may parse: it has no code. */
+#define LOG_NATS LOG
 #define LOG_CODE(level, code, ...)                                                                 \
     (logger_wants(LOGGER_##level) ? logger_line(LOGGER_##level, code, __VA_ARGS__) : (void)0)

@@ -172,11 +172,10 @@ def check_prefixes(files):
 def check_log_codes(files):
     """Codes and limits that nothing uses."""
     sources = {f: text_of(f) for f in files if f.endswith((".c", ".h"))}
-    codes = re.findall(r"^\s*X\((\w+),", sources.get("store/base/logger_codes.h", ""), flags=re.M)
-    for code in codes:
-        users = [f for f, t in sources.items() if re.search(rf"\bLOG_{code}\b", t)]
-        if code != "NONE" and not users:
-            yield "store/base/logger_codes.h", 0, f"log code {code} isn't used"
+    for table in (f for f in sources if f.endswith("_codes.h")):
+        for code in re.findall(r"^LOGGER_CODE(?:_UNDER)?\((\w+),", sources[table], flags=re.M):
+            if not any(re.search(rf"\bLOG_{code}\b", t) for t in sources.values()):
+                yield table, 0, f"log code {code} isn't used"
     for limit in re.findall(r"^#define (LIMIT_\w+)", sources.get("store/base/limits.h", ""), flags=re.M):
         uses = sum(len(re.findall(rf"\b{limit}\b", t)) for t in sources.values())
         if uses < 2:
