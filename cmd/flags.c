@@ -177,14 +177,14 @@ static int parse_flag(struct flags *f, int argc, char **argv, int *at)
 
 int flags_parse(int argc, char **argv, struct flags *f)
 {
-    *f = (struct flags){.action = FLAGS_RUN};
+    const char *slash = strrchr(argv[0], '/');
+    *f = (struct flags){
+        .program = slash == NULL ? argv[0] : slash + 1, .argv = argv, .action = FLAGS_RUN};
     for (int at = 1; at < argc; at++) {
         const char *word = argv[at];
         if (word[0] == '-' && word[1] != 0 && strcmp(word, "--") != 0) {
             int rc = parse_flag(f, argc, argv, &at);
             if (rc != 0) return rc;
-        } else if (strcmp(word, "version") == 0) {
-            f->action = FLAGS_VERSION;
         } else if (strcmp(word, "help") == 0) {
             f->action = FLAGS_HELP;
         } else {
@@ -240,11 +240,6 @@ void flags_usage(FILE *to, const char *program)
         print_names(flag, names, sizeof names);
         fprintf(to, "    %-38s %s\n", names, flag->help);
     }
-    fprintf(to, "\nCommands (COMMAND --help tells more):\n"
-                "    server     In place of ocis' nats service: told by its environment variables\n"
-                "    health     Status 0: that one serves clients\n"
-                "    import     Take over streams and consumers of a running nats-server\n"
-                "    salvage    Save what is left of a damaged store that has no other copy\n\n");
 }
 
 void flags_usage_tls(FILE *to, const char *program)

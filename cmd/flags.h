@@ -23,13 +23,13 @@ enum flags_action {
 };
 
 struct flags {
+    const char *program; /* argv[0] without its folder: the prefix of messages on stderr */
+    char **argv;
     enum flags_action action;
     const char *config; /* NULL: none */
     const char *signal; /* cmd[=pid] */
     bool tls;
-    /* A bare word that is neither version nor help, and what follows it: a subcommand, if there is
-     * one. */
-    const char *command;
+    const char *command; /* the first word that is no flag (commands.c); NULL: none */
     int command_argc; /* from the word on */
     char **command_argv;
     struct flags_setting {

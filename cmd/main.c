@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "cmd/program.h"
+#include "cmd/commands.h"
 
 /* For jemalloc, which release builds are linked with: over months of small messages that come and
  * go its memory doesn't break up as glibc's does, and what is free for ten seconds goes back.
@@ -37,5 +37,5 @@ int main(int argc, char **argv)
     if (argc > 0) take_name(argv[0]);
     signal(SIGPIPE, SIG_IGN);
     allow_files();
-    return program_main(argc, argv);
+    return commands_main(argc, argv);
 }

@@ -16,15 +16,13 @@
 
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
+#include "cmd/conf/ram.h"
 #include "cmd/flags.h"
 #include "cmd/node/node.h"
 #include "cmd/ocis.h"
-#include "cmd/conf/ram.h"
 #include "cmd/run_files.h"
+#include "cmd/settings.h"
 #include "cmd/signals.h"
-#include "cmd/tool/tool_import.h"
-#include "cmd/tool/tool_salvage.h"
-#include "cmd/tool/tool_signal.h"
 #include "cmd/version.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
@@ -35,9 +33,7 @@
 #define BUDGET_SHARE 8            /* of the memory that there is (store.md 2) */
 
 struct program {
-    const char *name; /* argv[0] */
-    char **argv;
-    struct flags flags;
+    const struct flags *flags;
     struct conf *conf, *first; /* the one now; the one at start: the node points to texts in it */
     struct conf_applied applied;
     struct node_options options;
@@ -51,41 +47,6 @@ struct program {
     struct ocis *ocis; /* `server`: the profile of ocis' own service; NULL: a nats-server */
     struct env_timer grace;
 };
-
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash == NULL ? path : slash + 1;
-}
-
-/* ---- configuration ---- */
-
-static void conf_drop(struct conf *c)
-{
-    conf_free(c);
-    free(c);
-}
-
-/* *out is the caller's, with an error in it when it is of no use. */
-static int read_conf(const struct flags *f, struct ocis *ocis, struct conf **out)
-{
-    struct conf *c = *out = check_alloc(sizeof *c);
-    conf_init(c);
-    int rc = 0;
-    if (ocis != NULL) rc = ocis_conf(ocis, c);
-    if (f->config != NULL) rc = conf_read(c, f->config);
-    if (rc == 0) rc = flags_apply(f, c);
-    return rc == 0 ? conf_finish(c) : rc;
-}
-
-static struct conf *load_conf(const struct program *p)
-{
-    struct conf *c;
-    if (read_conf(&p->flags, p->ocis, &c) == 0) return c;
-    fprintf(stderr, "%s: %s\n", base_name(p->name), c->error);
-    conf_drop(c);
-    return NULL;
-}
 
 static int
 kv_open(void *ctx, struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
@@ -137,7 +98,7 @@ static void write_run_files(struct program *p)
     if (c->pid_file != NULL && run_files_write_pid(c->pid_file) != 0)
         LOG(ERR, "Could not write pidfile: %s", c->pid_file);
     if (c->ports_file_dir == NULL) return;
-    int rc = run_files_write_ports(c->ports_file_dir, p->name, ports, ARRAY_COUNT(ports),
+    int rc = run_files_write_ports(c->ports_file_dir, p->flags->argv[0], ports, ARRAY_COUNT(ports),
                                    p->ports_file, sizeof p->ports_file);
     if (rc != 0) LOG(ERR, "Could not write ports file in %s: %s", c->ports_file_dir, err_text(rc));
 }
@@ -176,8 +137,8 @@ static void on_stop(void *ctx)
     node_stop(p->node, on_stopped, p);
 }
 
-/* Kubernetes sends it as soon as its preStop hook has made a lame duck of this node, which then goes
- * when its clients have. */
+/* Kubernetes sends it as soon as its preStop hook has made a lame duck of this node, which then
+ * goes when its clients have. */
 static void on_terminate(void *ctx)
 {
     const struct program *p = ctx;
@@ -234,7 +195,7 @@ static void on_restart(void *ctx)
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     signals_hold();
     (void)close_range(STDERR_FILENO + 1, UINT_MAX, CLOSE_RANGE_CLOEXEC);
-    execv("/proc/self/exe", p->argv);
+    execv("/proc/self/exe", p->flags->argv);
     FATAL(EXIT_USAGE, "can't start again: %s; a supervisor has to", strerror(errno));
 }
 
@@ -256,7 +217,7 @@ static void take_conf(struct program *p, struct conf *now)
         p->ports_file[0] = 0;
         write_run_files(p);
     }
-    if (was != p->first) conf_drop(was);
+    if (was != p->first) settings_free(was);
 }
 
 static void log_changed(void *ctx, const char *path)
@@ -285,7 +246,7 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     struct conf *now;
     struct logger_options lo;
     if (p->stopping) return E_CANCELED;
-    int rc = read_conf(&p->flags, NULL, &now);
+    int rc = settings_read(p->flags, NULL, &now);
     struct broker_options *b = node_broker_options(p->node);
     if (rc == 0) rc = conf_tls_check(now); /* before it is said what changes */
     if (rc == 0) rc = check_log(now);
@@ -295,7 +256,7 @@ static int reload(void *ctx, char *why, size_t why_bytes)
         snprintf(why, why_bytes, "%s", now->error);
         for (char *rest = now->error, *line; (line = strsep(&rest, "\n")) != NULL;)
             LOG(ERR, "Failed to reload server configuration: %s", line);
-        conf_drop(now);
+        settings_free(now);
         return rc;
     }
     conf_apply_logger(now, false, &lo);
@@ -335,7 +296,7 @@ static struct signals *watch_signals(struct program *p)
 static int effective_options(struct program *p)
 {
     int rc = conf_apply(p->conf, p->env, &p->applied, &p->options);
-    if (rc != 0) fprintf(stderr, "%s: %s\n", base_name(p->name), p->conf->error);
+    if (rc != 0) fprintf(stderr, "%s: %s\n", p->flags->program, p->conf->error);
     if (p->ocis != NULL) ocis_node(p->ocis, &p->options);
     return rc;
 }
@@ -362,7 +323,7 @@ static int run(struct program *p)
     conf_apply_logger(p->conf, false, &lo);
     if (p->ocis != NULL) ocis_logger(p->ocis, &lo);
     if (logger_open(&lo) != 0) {
-        fprintf(stderr, "%s: log file %s can't be opened\n", base_name(p->name), lo.file);
+        fprintf(stderr, "%s: log file %s can't be opened\n", p->flags->program, lo.file);
         return EXIT_USAGE;
     }
     p->env = env_uv_new();
@@ -401,131 +362,11 @@ static int run(struct program *p)
     return 0;
 }
 
-static int test_config(const struct program *p)
-{
-    if (p->flags.config == NULL) {
-        fprintf(stderr,
-                "%s: must specify [-c, --config] option to check configuration file syntax\n",
-                base_name(p->name));
-        return EXIT_USAGE;
-    }
-    if (conf_tls_check(p->conf) != 0) {
-        fprintf(stderr, "%s: %s\n", base_name(p->name), p->conf->error);
-        return EXIT_USAGE;
-    }
-    for (size_t i = 0; i < p->conf->warnings.count; i++)
-        fprintf(stderr, "%s: warning: %s\n", base_name(p->name), p->conf->warnings.at[i]);
-    printf("%s: configuration file %s is valid\n", base_name(p->name), p->flags.config);
-    return 0;
-}
-
-static int send_signal(const struct program *p)
-{
-    char error[1024];
-    if (tool_signal_send(p->flags.signal, error, sizeof error) == 0) return 0;
-    fprintf(stderr, "%s: %s\n", base_name(p->name), error);
-    return EXIT_USAGE;
-}
-
-/* ---- the ocis profile's commands ---- */
-
-static int ocis_server(struct program *p)
-{
-    p->conf = load_conf(p);
-    return p->conf == NULL ? EXIT_USAGE : run(p);
-}
-static int ocis_ask_health(struct program *p)
-{
-    if (ocis_health(p->ocis) == 0) return 0;
-    fprintf(stderr, "%s: %s\n", base_name(p->name), p->ocis->error);
-    return EXIT_USAGE;
-}
-
-static int salvage(struct program *p)
-{
-    return tool_salvage(p->flags.command_argc - 1, p->flags.command_argv + 1);
-}
-static int import(struct program *p)
-{
-    return tool_import(p->flags.command_argc - 1, p->flags.command_argv + 1);
-}
-
-static const struct command {
-    const char *name;
-    int (*run)(struct program *p);
-    bool ocis; /* reads its settings first */
-} commands[] = {{"server", ocis_server, true},
-                {"health", ocis_ask_health, true},
-                {"import", import, false},
-                {"salvage", salvage, false}};
-
-/* Settings come from the environment: a word that would be passed over is somebody's mistake. */
-static int takes_no_words(const struct program *p)
-{
-    const char *name = base_name(p->name);
-    const char *command = p->flags.command;
-    const char *word = p->flags.command_argv[1];
-    if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
-        printf("usage: %s %s   (settings: environment variables, see deploy/docs/ocis.md)\n", name,
-               command);
-        return 0;
-    }
-    fprintf(stderr, "%s: %s takes no options: \"%s\"\n", name, command, word);
-    return EXIT_USAGE;
-}
-
-static int run_command(struct program *p)
-{
-    static struct ocis ocis;
-    for (size_t i = 0; i < ARRAY_COUNT(commands); i++) {
-        if (strcmp(commands[i].name, p->flags.command) != 0) continue;
-        if (!commands[i].ocis) return commands[i].run(p);
-        if (p->flags.command_argc > 1) return takes_no_words(p);
-        p->ocis = &ocis;
-        int rc = ocis_read(&ocis);
-        if (rc != 0) fprintf(stderr, "%s: %s\n", base_name(p->name), ocis.error);
-        return rc == 0 ? commands[i].run(p) : EXIT_USAGE;
-    }
-    fprintf(stderr, "%s: unrecognized command: \"%s\"\n", base_name(p->name), p->flags.command);
-    return EXIT_USAGE;
-}
-
-static void say_version(const struct program *p)
-{
-    if (strcmp(base_name(p->name), "gannet") == 0)
-        printf("gannet: v%s, as nats-server v%s\n", VERSION_GANNET, VERSION_NATS);
-    else
-        printf("nats-server: v%s\n", VERSION_NATS);
-}
-
-int program_main(int argc, char **argv)
+int program_run(const struct flags *f, struct ocis *ocis)
 {
     static struct program p;
-    p.name = argv[0];
-    p.argv = argv;
-    if (flags_parse(argc, argv, &p.flags) != 0) {
-        fprintf(stderr, "%s: %s\n%s --help lists the options\n", base_name(p.name), p.flags.error,
-                p.name);
-        return EXIT_USAGE;
-    }
-    switch (p.flags.action) {
-    case FLAGS_HELP:
-        flags_usage(stdout, base_name(p.name));
-        return 0;
-    case FLAGS_HELP_TLS:
-        flags_usage_tls(stdout, base_name(p.name));
-        return 0;
-    case FLAGS_VERSION:
-        say_version(&p);
-        return 0;
-    case FLAGS_SIGNAL:
-        return send_signal(&p);
-    case FLAGS_RUN:
-    case FLAGS_TEST:
-        break;
-    }
-    if (p.flags.command != NULL) return run_command(&p);
-    p.conf = load_conf(&p);
-    if (p.conf == NULL) return EXIT_USAGE;
-    return p.flags.action == FLAGS_TEST ? test_config(&p) : run(&p);
+    p.flags = f;
+    p.ocis = ocis;
+    p.conf = settings_load(f, ocis);
+    return p.conf == NULL ? EXIT_USAGE : run(&p);
 }

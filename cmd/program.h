@@ -1,5 +1,9 @@
-/* program.h - one run of the program, from its arguments to its exit status. */
+/* program.h - runs the server, from its settings to its exit status. */
 #pragma once
 
-/* Returns the exit status: 0, EXIT_USAGE, or by reason (store/base/check.h). */
-int program_main(int argc, char **argv);
+struct flags;
+struct ocis;
+
+/* Serves until a signal stops it. ocis: the settings of `gannet server`, or NULL.
+ * Returns the exit status: 0, EXIT_USAGE, or one by reason (store/base/check.h). */
+int program_run(const struct flags *f, struct ocis *ocis);

@@ -75,7 +75,6 @@ static const struct action_case {
     {"", FLAGS_RUN},
     {"-v", FLAGS_VERSION},
     {"--version", FLAGS_VERSION},
-    {"version", FLAGS_VERSION},
     {"help", FLAGS_HELP},
     {"-h", FLAGS_HELP},
     {"-c x -t", FLAGS_TEST},

@@ -1,0 +1,134 @@
+/* commands.c - see commands.h. A new subcommand is one row of command_rows. */
+#include "cmd/commands.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/flags.h"
+#include "cmd/ocis.h"
+#include "cmd/program.h"
+#include "cmd/settings.h"
+#include "cmd/tool/tool_import.h"
+#include "cmd/tool/tool_salvage.h"
+#include "cmd/tool/tool_signal.h"
+#include "cmd/version.h"
+
+static int refuse(const struct flags *f, const char *why)
+{
+    fprintf(stderr, "%s: %s\n", f->program, why);
+    return EXIT_USAGE;
+}
+
+/* Runs the server, or with -t only checks its settings. */
+static int serve(const struct flags *f, struct ocis *ocis)
+{
+    return f->action == FLAGS_TEST ? settings_test(f, ocis) : program_run(f, ocis);
+}
+
+static int ask_health(const struct flags *f, struct ocis *ocis)
+{
+    return ocis_health(ocis) == 0 ? 0 : refuse(f, ocis->error);
+}
+
+/* Reads ocis' settings for `then`. They come from the environment, so a word after the command is
+ * a mistake. */
+static int with_ocis(const struct flags *f, int (*then)(const struct flags *f, struct ocis *ocis))
+{
+    static struct ocis ocis;
+    const char *word = f->command_argc > 1 ? f->command_argv[1] : NULL;
+    if (word == NULL) return ocis_read(&ocis) == 0 ? then(f, &ocis) : refuse(f, ocis.error);
+    if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
+        printf("usage: %s %s   (settings: environment variables, see deploy/docs/ocis.md)\n",
+               f->program, f->command);
+        return 0;
+    }
+    fprintf(stderr, "%s: %s takes no options: \"%s\"\n", f->program, f->command, word);
+    return EXIT_USAGE;
+}
+
+static int run_server(const struct flags *f)
+{
+    return with_ocis(f, serve);
+}
+
+static int run_health(const struct flags *f)
+{
+    return with_ocis(f, ask_health);
+}
+
+static int run_version(const struct flags *f)
+{
+    if (strcmp(f->program, "gannet") == 0)
+        printf("gannet: v%s, as nats-server v%s\n", VERSION_GANNET, VERSION_NATS);
+    else
+        printf("nats-server: v%s\n", VERSION_NATS);
+    return 0;
+}
+
+/* A row has one of the two functions; each returns the exit status. */
+static const struct command {
+    const char *name;
+    int (*tool)(int argc, char **argv); /* gets the words after the name, and has its own --help */
+    int (*run)(const struct flags *f);  /* gets the whole command line */
+    const char *summary;
+} command_rows[] = {
+    /* clang-format off */
+    {"server",  NULL,         run_server,  "Run in place of the nats service of ocis or OpenCloud, with its settings"},
+    {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
+    {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
+    {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
+    {"version", NULL,         run_version, "Show the version"},
+    /* clang-format on */
+};
+
+static int show_help(const struct flags *f)
+{
+    flags_usage(stdout, f->program);
+    printf("\nCommands (COMMAND --help tells more):\n");
+    for (const struct command *c = command_rows; c < ARRAY_END(command_rows); c++)
+        printf("    %-10s %s\n", c->name, c->summary);
+    printf("\n");
+    return 0;
+}
+
+static int send_signal(const struct flags *f)
+{
+    char error[1024];
+    return tool_signal_send(f->signal, error, sizeof error) == 0 ? 0 : refuse(f, error);
+}
+
+static int run_command(const struct flags *f)
+{
+    for (const struct command *c = command_rows; c < ARRAY_END(command_rows); c++) {
+        if (strcmp(c->name, f->command) != 0) continue;
+        if (c->tool == NULL) return c->run(f);
+        if (f->action == FLAGS_TEST) return refuse(f, "-t checks settings and runs no command");
+        return c->tool(f->command_argc - 1, f->command_argv + 1);
+    }
+    fprintf(stderr, "%s: unrecognized command: \"%s\"\n", f->program, f->command);
+    return EXIT_USAGE;
+}
+
+int commands_main(int argc, char **argv)
+{
+    static struct flags f;
+    if (flags_parse(argc, argv, &f) != 0) {
+        fprintf(stderr, "%s: %s\n%s --help lists the options\n", f.program, f.error, argv[0]);
+        return EXIT_USAGE;
+    }
+    switch (f.action) {
+    case FLAGS_HELP:
+        return show_help(&f);
+    case FLAGS_HELP_TLS:
+        flags_usage_tls(stdout, f.program);
+        return 0;
+    case FLAGS_VERSION:
+        return run_version(&f);
+    case FLAGS_SIGNAL:
+        return send_signal(&f);
+    case FLAGS_RUN:
+    case FLAGS_TEST:
+        break;
+    }
+    return f.command != NULL ? run_command(&f) : serve(&f, NULL);
+}

@@ -1,0 +1,56 @@
+/* settings.c - see settings.h. */
+#include "cmd/settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/conf/conf.h"
+#include "cmd/conf/conf_apply.h"
+#include "cmd/flags.h"
+#include "cmd/ocis.h"
+
+int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
+{
+    struct conf *c = *out = check_alloc(sizeof *c);
+    conf_init(c);
+    int rc = ocis == NULL ? 0 : ocis_conf(ocis, c);
+    if (rc == 0 && f->config != NULL) rc = conf_read(c, f->config);
+    if (rc == 0) rc = flags_apply(f, c);
+    return rc == 0 ? conf_finish(c) : rc;
+}
+
+struct conf *settings_load(const struct flags *f, struct ocis *ocis)
+{
+    struct conf *c = NULL;
+    if (settings_read(f, ocis, &c) == 0) return c;
+    fprintf(stderr, "%s: %s\n", f->program, c->error);
+    settings_free(c);
+    return NULL;
+}
+
+void settings_free(struct conf *c)
+{
+    conf_free(c);
+    free(c);
+}
+
+int settings_test(const struct flags *f, struct ocis *ocis)
+{
+    if (f->config == NULL && ocis == NULL) {
+        fprintf(stderr,
+                "%s: must specify [-c, --config] option to check configuration file syntax\n",
+                f->program);
+        return EXIT_USAGE;
+    }
+    struct conf *c = settings_load(f, ocis);
+    if (c == NULL) return EXIT_USAGE;
+    int rc = conf_tls_check(c);
+    if (rc != 0) fprintf(stderr, "%s: %s\n", f->program, c->error);
+    for (size_t i = 0; rc == 0 && i < c->warnings.count; i++)
+        fprintf(stderr, "%s: warning: %s\n", f->program, c->warnings.at[i]);
+    if (rc == 0 && ocis != NULL) printf("%s: the settings of `server` are valid\n", f->program);
+    if (rc == 0 && ocis == NULL)
+        printf("%s: configuration file %s is valid\n", f->program, f->config);
+    settings_free(c);
+    return rc == 0 ? 0 : EXIT_USAGE;
+}

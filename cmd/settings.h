@@ -1,0 +1,18 @@
+/* settings.h - builds the effective config from all its sources, and checks it for `-t`.
+ * Later sources win: defaults, the ocis profile, the config file, flags. */
+#pragma once
+
+#include "store/base/check.h"
+
+struct conf;
+struct flags;
+struct ocis;
+
+/* Reads all sources; ocis may be NULL. The caller frees *out, also after an error, whose text is
+ * in (*out)->error. */
+NODISCARD int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out);
+/* As settings_read, but prints an error to stderr and then returns NULL. */
+struct conf *settings_load(const struct flags *f, struct ocis *ocis);
+void settings_free(struct conf *c);
+/* Runs `-t`, which starts nothing and writes no file. Returns the exit status. */
+int settings_test(const struct flags *f, struct ocis *ocis);
