@@ -1,5 +1,6 @@
 /* broker_options.c - what options leave open, as nats-server would have it. */
-#include "broker/broker.h"
+#include "broker/broker_options.h"
+
 #include "broker/js/common/js.h"
 #include "store/base/limits.h"
 

@@ -1,0 +1,108 @@
+/* broker_options.h - the broker's settings. cmd/ fills them from the config; the broker keeps the
+ * pointer, and a reload changes them in place. Thread: loop. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct account;
+struct accounts;
+struct cluster_route;
+struct env;
+struct net;
+struct stats_histogram;
+struct tls_conf;
+
+struct broker_user {
+    char *name, *password; /* password plain or bcrypt ($2a$...) */
+    char *nkey;            /* its public key; NULL: a user with a password */
+    struct account *account;
+    void *permissions; /* NULL: all */
+    unsigned types;    /* how it may connect (broker/auth/claims.h); 0: in any way */
+};
+/* The WebSocket listener. */
+struct broker_websocket {
+    const char *host;     /* NULL: off */
+    const char *advertise; /* instead of it, to clients */
+    int port;             /* 0: any */
+    struct tls_conf *tls; /* NULL: plain */
+    uint64_t handshake_timeout_ns;
+    bool same_origin;
+    const char *const *origins; /* "https://example.com"; none: any */
+    size_t origin_count;
+    const struct broker_user *no_auth_user; /* here instead of the server's; NULL: that one */
+    const char *headers; /* added to the answer: lines that end in CRLF; NULL: none */
+    /* Names of cookies that stand for what a CONNECT doesn't say; NULL: none. */
+    const char *user_cookie, *pass_cookie, *token_cookie, *jwt_cookie;
+};
+/* A port of a protocol that isn't spoken here: who comes is told so. */
+struct broker_port {
+    const char *host; /* NULL: off */
+    int port;         /* 0: any */
+};
+struct broker_options {
+    struct env *env;
+    const struct stats_histogram *turns; /* of the loop, ns; NULL: not measured */
+    struct net *net;
+    const char *server_name;
+    char server_id[64]; /* N + 55 base32 */
+    const char *version;
+    const char *cluster_name; /* NULL: not clustered */
+    const struct cluster_route *routes; /* as configured, shown in /varz */
+    size_t route_count;
+    const char *domain;       /* JetStream's; NULL: none */
+    bool js_lenient;          /* unknown members of JetStream's configs are ignored */
+    const char *host;         /* client listener */
+    int port;                 /* 0: any; the real one is in broker_port */
+    struct tls_conf *tls;     /* of clients; NULL: none. A reload may exchange it. */
+    bool allow_non_tls;       /* plain clients are let in beside */
+    const struct tls_conf *cluster_tls; /* of the links between nodes; for operators */
+    const char *client_advertise;
+    uint64_t max_payload, max_control_line, max_pending;
+    uint32_t max_connections;
+    uint32_t room_connections;  /* as many have a descriptor, whatever max_connections; 0: any number */
+    uint32_t max_subscriptions; /* of one connection; 0: any number */
+    uint32_t max_sub_tokens;    /* of one subscription's subject; 0: any number */
+    uint32_t max_closed_clients; /* kept for /connz; 0: 10,000 */
+    bool no_advertise;          /* no connect_urls */
+    bool no_headers;            /* clients may send and get none */
+    uint64_t ping_interval_ns, write_deadline_ns, auth_timeout_ns;
+    uint32_t ping_max;
+    uint64_t lame_duck_duration_ns, lame_duck_grace_ns;
+    struct accounts *accounts;
+    struct broker_user *users;
+    size_t user_count;
+    const char *token; /* NULL: none */
+    const struct broker_user *no_auth_user; /* who a client without credentials is; NULL: nobody */
+    struct account *no_auth_account; /* of clients of which nothing is asked; NULL: $G */
+    bool auth_required;
+    bool operator_mode; /* users show JWTs; accounts have claims */
+    bool jetstream;
+    unsigned js_api_level; /* the broker's own */
+    const char *store_dir;
+    int64_t js_max_memory, js_max_file;
+    int64_t js_max_ack_pending, js_max_request_batch, js_duplicate_window_ns; /* 0: no limit */
+    const char *http_host;
+    int http_port; /* -1: off; 0: any */
+    int https_port;            /* the same over http_tls */
+    struct tls_conf *http_tls; /* NULL: there is no https_port */
+    const char *http_base_path; /* NULL: none */
+    struct broker_websocket websocket;
+    struct broker_port leafnodes, gateway, mqtt;
+    /* The debug port of an ocis service instead of monitoring's endpoints: /healthz, /readyz, /metrics. The version is
+     * what X-NATS-VERSION says; NULL: monitoring. A token is asked for by /metrics; NULL: none. */
+    const char *debug_version, *debug_token;
+    const char *const *tags;    /* server_tags, shown in /varz */
+    size_t tag_count;
+    const char *metadata; /* server_metadata, as a JSON object, shown there too; NULL: none */
+    /* Reads the configuration again, as who asks over $SYS wants; why it can't. NULL: nobody may.
+     */
+    int (*reload)(void *ctx, char *why, size_t bytes);
+    void *reload_ctx;
+};
+
+/* A new server id, 56 characters and a zero: as an nkey's public server key looks; random. */
+void broker_make_id(struct env *env, char *out);
+/* Fills in what the options leave open; broker_open does it, too. */
+void broker_options_complete(struct broker_options *o);
