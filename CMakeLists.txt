@@ -1,6 +1,14 @@
 cmake_minimum_required(VERSION 3.25)
 project(gannet C)
 
+option(GANNET_STATIC "Link all libraries except glibc, libcrypt and OpenSSL statically" OFF)
+option(GANNET_TESTS "Define the test targets, which need cmocka" ON)
+option(GANNET_BUGS "Compile in the bugs of store/base/bug.h; the variable GANNET_BUG switches one on" OFF)
+set(GANNET_SANITIZE "" CACHE STRING "address,undefined or thread")
+if(NOT CMAKE_BUILD_TYPE)
+  set(CMAKE_BUILD_TYPE RelWithDebInfo)
+endif()
+
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -9,75 +17,59 @@ add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmi
   -Wundef -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Werror -fno-strict-aliasing)
 include_directories(${CMAKE_SOURCE_DIR})
 
-set(GANNET_SANITIZE "" CACHE STRING "address,undefined or thread")
 if(GANNET_SANITIZE)
   add_compile_options(-fsanitize=${GANNET_SANITIZE} -fno-omit-frame-pointer)
   add_link_options(-fsanitize=${GANNET_SANITIZE})
+else()
+  # Hardening. _FORTIFY_SOURCE needs the optimizer, and some compilers define it themselves.
+  add_compile_options(-fPIE -fstack-protector-strong -fstack-clash-protection
+    "$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>")
+  add_link_options(-pie LINKER:-z,relro,-z,now,-z,noexecstack)
 endif()
-option(GANNET_BUGS "the bugs of store/base/bug.h are in: the environment's GANNET_BUG plants one" OFF)
 if(GANNET_BUGS)
   add_compile_definitions(GANNET_BUGS)
 endif()
 
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-find_package(OpenSSL REQUIRED)
-find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
-find_library(CRYPT_LIBRARY crypt REQUIRED)
-find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)
-find_library(WSLAY_LIBRARY wslay REQUIRED)
-find_library(JEMALLOC_LIBRARY jemalloc REQUIRED)
-find_package(Threads REQUIRED)
+include(deploy/cmake/libraries.cmake)
 
-# One target per folder; each may use itself and those below it in this list (tests/lint checks the includes).
-function(gannet_room name)
-  cmake_parse_arguments(ROOM "" "" "DIRS;LINK" ${ARGN})
-  set(sources)
-  foreach(dir ${ROOM_DIRS})
-    file(GLOB found CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${dir}/*.c)
-    list(APPEND sources ${found})
-  endforeach()
-  list(FILTER sources EXCLUDE REGEX "/cmd/main\\.c$")
-  if(sources)
-    add_library(${name} STATIC ${sources})
-    target_link_libraries(${name} PUBLIC ${ROOM_LINK})
-  else()
-    add_library(${name} INTERFACE)
-    target_link_libraries(${name} INTERFACE ${ROOM_LINK})
+# Defines the library of one folder and its subfolders, except the subfolders that match EXCEPT.
+# A library may use itself and those defined before it (tests/lint checks the includes).
+function(gannet_room name folder)
+  cmake_parse_arguments(ROOM "" "EXCEPT" "LINK" ${ARGN})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${folder}/*.c)
+  if(ROOM_EXCEPT)
+    list(FILTER sources EXCLUDE REGEX "^${folder}/(${ROOM_EXCEPT})")
   endif()
+  add_library(${name} STATIC ${sources})
+  target_link_libraries(${name} PUBLIC ${ROOM_LINK})
 endfunction()
 
-gannet_room(room_base DIRS store/base LINK PkgConfig::UV PkgConfig::JANSSON PkgConfig::XXHASH Threads::Threads m)
-gannet_room(room_state DIRS store/state LINK room_base)
-gannet_room(room_store DIRS store LINK room_state room_base ${ROCKSDB_LIBRARY})
-gannet_room(room_raft DIRS raft raft/log LINK room_base PkgConfig::RAFT PkgConfig::LZ4)
-gannet_room(room_cluster DIRS cluster cluster/net cluster/recovery
-  LINK room_raft room_store room_base OpenSSL::SSL ${WSLAY_LIBRARY})
-gannet_room(room_broker DIRS broker broker/client broker/core broker/auth broker/js broker/monitor
-  broker/js/api broker/js/codec broker/js/common broker/js/consumer broker/js/stream
-  LINK room_cluster room_store room_state ${CRYPT_LIBRARY} ${HTTP_PARSER_LIBRARY} OpenSSL::Crypto)
-gannet_room(room_cmd DIRS cmd cmd/conf cmd/node cmd/tool LINK room_broker PkgConfig::YAML)
-# The state machine calls the store, which lies beside it: one cycle for the linker, none for the includes.
-if(TARGET room_state AND TARGET room_store)
-  get_target_property(kind room_state TYPE)
-  if(kind STREQUAL "STATIC_LIBRARY")
-    target_link_libraries(room_state PUBLIC room_store)
-  endif()
-endif()
+gannet_room(room_base store/base LINK lib::uv lib::jansson lib::xxhash Threads::Threads m)
+gannet_room(room_state store/state LINK room_base)
+gannet_room(room_store store EXCEPT "base/|state/" LINK room_state room_base lib::rocksdb)
+gannet_room(room_raft raft LINK room_base lib::raft lib::lz4)
+gannet_room(room_cluster cluster LINK room_raft room_store room_base OpenSSL::SSL lib::wslay)
+gannet_room(room_broker broker LINK room_cluster room_store room_state lib::crypt lib::http_parser OpenSSL::Crypto)
+gannet_room(room_cmd cmd EXCEPT "main\\.c" LINK room_broker lib::yaml)
+# The state machine calls the store, which is beside it: a cycle for the linker, none for the includes.
+target_link_libraries(room_state PUBLIC room_store)
 
-if(EXISTS ${CMAKE_SOURCE_DIR}/cmd/main.c)
-  add_executable(gannet cmd/main.c)
-  target_link_libraries(gannet room_cmd)
-  if(NOT GANNET_SANITIZE) # sanitizers bring their own
-    target_link_libraries(gannet ${JEMALLOC_LIBRARY})
-  endif()
-  add_custom_command(TARGET gannet POST_BUILD
-    COMMAND ${CMAKE_COMMAND} -E create_symlink gannet $<TARGET_FILE_DIR:gannet>/nats-server)
-endif()
+# Every build checks the commit. Only cmd/version.c is compiled again when it has changed.
+set(commit_header ${CMAKE_BINARY_DIR}/generated/commit.h)
+add_custom_target(commit BYPRODUCTS ${commit_header}
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DHEADER=${commit_header}
+    -P ${CMAKE_SOURCE_DIR}/deploy/cmake/commit.cmake)
+add_dependencies(room_cmd commit)
+set_source_files_properties(cmd/version.c PROPERTIES INCLUDE_DIRECTORIES ${CMAKE_BINARY_DIR})
 
-add_subdirectory(tests)
+add_executable(gannet cmd/main.c)
+target_link_libraries(gannet room_cmd)
+if(NOT GANNET_SANITIZE) # Sanitizers bring their own allocator.
+  target_link_libraries(gannet lib::jemalloc)
+endif()
+add_custom_command(TARGET gannet POST_BUILD
+  COMMAND ${CMAKE_COMMAND} -E create_symlink gannet $<TARGET_FILE_DIR:gannet>/nats-server)
+
+if(GANNET_TESTS)
+  add_subdirectory(tests)
+endif()

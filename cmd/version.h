@@ -1,6 +1,18 @@
-/* version.h - what this program says it is. Clients switch features on by the NATS version, so it names
- * the newest one whose features are all here; more is refused with the protocol's own errors. */
+/* version.h - the versions that this program reports. */
 #pragma once
 
 #define VERSION_GANNET "0.1.0"
+
+/* Clients switch features on by this version, so it is the newest nats-server whose features
+ * Gannet has. Newer features are refused with the protocol's own errors. */
 #define VERSION_NATS "2.14.0"
+
+/* Returns the abbreviated commit of this build, followed by "-dirty" if the checkout had changes,
+ * or "unknown" for a build without git. */
+const char *version_commit(void);
+
+/* Prints the line of -v, which depends on the name that the program was called by. */
+void version_print_line(const char *program);
+
+/* Prints the output of `gannet version`: the line of -v, then the commit and the feature level. */
+void version_print(const char *program);
