@@ -1,7 +1,8 @@
 /* bystander.c - what clients of nodes without JetStream send to ours. They are served like clients
  * of this node, but for one thing: those are held back while too much is on its way into the log
  * (publish.c), and nobody can hold back these. Above a second budget they are refused. */
-#include "broker/js/common/js.h"
+#include "broker/js/engine.h"
+#include "broker/js/stream/engine_nobody.h"
 #include "store/base/logger.h"
 
 #define BYSTANDER_BYTES (2 * JS_PRESSURE_BYTES)

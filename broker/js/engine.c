@@ -11,10 +11,35 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/restore.h"
+#include "broker/js/api/snapshot_send.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/clockwork.h"
+#include "broker/js/consumer/consumer_life.h"
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/deliver_ahead.h"
-#include "broker/js/common/js.h"
+#include "broker/js/consumer/local_consumer.h"
+#include "broker/js/consumer/ordered.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/consumer/redeliver.h"
+#include "broker/js/consumer/unreadable.h"
+#include "broker/js/consumer/watchdog.h"
+#include "broker/js/engine_accounts.h"
+#include "broker/js/engine_frames.h"
+#include "broker/js/stream/atomic.h"
+#include "broker/js/stream/copy.h"
+#include "broker/js/stream/fast.h"
+#include "broker/js/stream/publish.h"
+#include "broker/js/stream/republish.h"
+#include "broker/js/stream/schedule.h"
 #include "store/base/json_out.h"
 #include "store/base/logger.h"
 #include "store/state/audience.h"
@@ -29,71 +54,7 @@ static void on_entry(void *ctx)
     e->clock_seen_ns = now;
     e->clock_offset_ns = now - (int64_t)env_mono(e->o.env).ns;
 }
-/* A node that was started has seen none yet. */
-static int64_t clock_offset(const struct engine *e)
-{
-    if (e->clock_seen_ns != 0) return e->clock_offset_ns;
-    return env_wall_ns(e->o.env) - (int64_t)env_mono(e->o.env).ns;
-}
-int64_t engine_now(const struct engine *e)
-{
-    return (int64_t)env_mono(e->o.env).ns + clock_offset(e);
-}
-struct mono engine_mono_of(const struct engine *e, int64_t entry_ns)
-{
-    int64_t ns = entry_ns - clock_offset(e);
-    return (struct mono){ns < 0 ? 0 : (uint64_t)ns};
-}
-
-bool engine_clustered(const struct engine *e)
-{
-    struct group_member members[2];
-    return e->o.cluster != NULL && group_members(e->o.group, members, 2) > 1;
-}
-
-size_t engine_send(struct engine *e,
-                   struct account *a,
-                   struct text subject,
-                   struct text reply,
-                   struct text header,
-                   struct text body)
-{
-    struct message m = {.account = a,
-                        .subject = subject,
-                        .reply = reply,
-                        .header = header,
-                        .body = body,
-                        .answer = true};
-    e->worked += header.bytes + body.bytes;
-    return router_publish(e->o.router, &m);
-}
-
 /* ---- what waits for the end of the turn ---- */
-
-void engine_wake(struct engine *e)
-{
-    if (e->started) env_defer(e->o.env, &e->turn);
-}
-void engine_stream_dirty(struct js_stream *js)
-{
-    if (list_linked(&js->dirty)) return;
-    list_push_back(&js->engine->dirty_streams, &js->dirty);
-    engine_wake(js->engine);
-}
-void engine_consumer_dirty(struct js_consumer *jc)
-{
-    if (list_linked(&jc->dirty)) return;
-    list_push_back(&jc->engine->dirty_consumers, &jc->dirty);
-    engine_wake(jc->engine);
-}
-void engine_consumer_later(struct js_consumer *jc)
-{
-    struct engine *e = jc->engine;
-    if (list_linked(&jc->dirty)) return;
-    list_push_back(&e->again, &jc->dirty);
-    if (!e->more_armed) env_timer_start(&e->more, 0);
-    e->more_armed = true;
-}
 
 static void more_timer(struct env_timer *t)
 {
@@ -136,22 +97,6 @@ static void engine_turn(struct env_defer *d)
 }
 
 /* ---- streams ---- */
-
-struct js_stream *engine_stream_ref(struct js_stream *js)
-{
-    js->refs++;
-    return js;
-}
-void engine_stream_release(struct js_stream *js)
-{
-    if (--js->refs != 0) return;
-    CHECK(list_empty(&js->consumers));
-    free((void *)(uintptr_t)js->ack_head.at);
-    free(js->name);
-    free(js->origins);
-    map_free(&js->locals);
-    free(js);
-}
 
 static void stream_unsubscribe(struct js_stream *js)
 {
@@ -249,91 +194,6 @@ static void stream_close(struct js_stream *js)
     engine_stream_release(js);
 }
 
-/* ---- consumers ---- */
-
-struct js_consumer *engine_consumer_ref(struct js_consumer *jc)
-{
-    jc->refs++;
-    return jc;
-}
-void engine_consumer_release(struct js_consumer *jc)
-{
-    if (--jc->refs != 0) return;
-    free((void *)(uintptr_t)jc->ack_head.at);
-    free(jc->again);
-    engine_stream_release(jc->stream);
-    free(jc);
-}
-
-bool engine_decides(const struct js_consumer *jc)
-{
-    return jc->consumer != NULL && (jc->consumer->local || jc->engine->leads);
-}
-
-static struct text consumer_ack_head(const struct js_stream *js, const struct consumer *c)
-{
-    size_t bytes = strlen(js->name) + c->name.bytes + 10;
-    char *at = check_alloc(bytes + 1);
-    int n = snprintf(at, bytes + 1, "$JS.ACK.%s.%.*s.", js->name, (int)c->name.bytes, c->name.at);
-    CHECK_EQ(n, bytes);
-    return (struct text){.at = at, .bytes = bytes};
-}
-
-struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
-{
-    struct js_stream *js = c->stream->engine;
-    struct js_consumer *jc = check_alloc(sizeof *jc);
-    jc->engine = e;
-    jc->consumer = c;
-    jc->stream = engine_stream_ref(js);
-    jc->refs = 1;
-    jc->push = c->config.deliver_subject.bytes != 0;
-    jc->ack_head = consumer_ack_head(js, c);
-    jc->active = env_mono(e->o.env);
-    jc->ahead_missed = js->ahead.seen;
-    list_init(&jc->waiting);
-    list_init(&jc->flights);
-    list_init(&jc->pulls);
-    list_init(&jc->pulls_over);
-    list_init(&jc->acks.replies);
-    jc->cursor.patient = true;
-    jc->redeliver.cb = redeliver_timer;
-    jc->pause.cb = deliver_timer;
-    jc->pace.cb = deliver_pace_timer;
-    jc->idle.cb = clockwork_idle;
-    jc->pin.timer.cb = pin_timer;
-    list_push_back(&js->consumers, &jc->in_stream);
-    c->engine = jc;
-    if (jc->push) push_open(jc);
-    clockwork_idle_arm(jc);
-    if (engine_decides(jc)) redeliver_reset(jc);
-    engine_consumer_dirty(jc);
-    return jc;
-}
-
-void engine_consumer_end(struct js_consumer *jc)
-{
-    struct engine *e = jc->engine;
-    /* When the node stops, the consumer lives on: its clients ask another node. */
-    struct text gone = TEXT("NATS/1.0 409 Consumer Deleted\r\n\r\n");
-    pull_end_all(jc, e->started ? gone : (struct text){0});
-    if (jc->push) push_close(jc);
-    deliver_reset(jc);
-    ack_free(jc);
-    unreadable_end(jc);
-    struct wheel_entry *timers[] = {&jc->redeliver, &jc->pause, &jc->idle, &jc->pace,
-                                    &jc->pin.timer};
-    for (size_t i = 0; i < ARRAY_COUNT(timers); i++)
-        wheel_stop(e->wheel, timers[i]);
-    store_cursor_close(&jc->cursor);
-    list_remove(&jc->dirty);
-    list_remove(&jc->in_acks);
-    list_remove(&jc->in_stream);
-    jc->consumer->engine = NULL;
-    jc->consumer = NULL;
-    engine_consumer_release(jc);
-}
-
 /* ---- the state's watcher ---- */
 
 static void on_stream_created(void *ctx, struct stream *s)
@@ -416,22 +276,6 @@ static void on_consumer_created(void *ctx, struct consumer *c)
     e->expiry_dirty = true; /* it may have to be counted */
     advisory_consumer(e, c, "CREATED", "create");
 }
-void engine_consumer_changed(struct js_consumer *jc)
-{
-    const struct consumer *c = jc->consumer;
-    if (jc->push) push_close(jc);
-    jc->push = c->config.deliver_subject.bytes != 0;
-    if (jc->push) push_open(jc);
-    /* What is picked may not be what it wants now: picks begin anew when those are back. */
-    if (jc->flight_count == 0)
-        jc->position = 0;
-    else
-        jc->refused = true;
-    redeliver_reset(jc);
-    jc->active = env_mono(jc->engine->o.env); /* a threshold that is new begins now */
-    clockwork_idle_arm(jc);
-    engine_consumer_dirty(jc);
-}
 static void on_consumer_updated(void *ctx, struct consumer *c)
 {
     struct engine *e = ctx;
@@ -513,15 +357,6 @@ void engine_watcher(struct engine *e, struct state_watcher *w)
 
 /* ---- life ---- */
 
-void engine_hold(struct engine *e)
-{
-    e->refs++;
-}
-void engine_drop(struct engine *e)
-{
-    if (--e->refs == 0) free(e);
-}
-
 static void tick_timer(struct env_timer *t)
 {
     struct engine *e = CONTAINER_OF(t, struct engine, tick);
@@ -551,6 +386,8 @@ struct engine *engine_new(const struct engine_options *o)
     e->refs = 1;
     e->wheel = wheel_new(o->env);
     e->turn.cb = engine_turn;
+    e->consumer_read = pull_read_done;
+    e->consumer_counted = api_consumer_counted;
     env_timer_init(o->env, &e->more, more_timer);
     env_timer_init(o->env, &e->tick, tick_timer);
     env_timer_init(o->env, &e->expiry, clockwork_timer);

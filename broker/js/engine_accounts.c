@@ -6,7 +6,11 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/api/api.h"
-#include "broker/js/common/js.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/engine.h"
+#include "broker/js/engine_accounts.h"
+#include "broker/js/stream/copy.h"
 
 /* Behind `$JS.<domain>.API.` stands what is said to JetStream, or a key of a bucket: clients write
  * there to the origin of a mirrored one. Who only imports the API writes to no bucket. */

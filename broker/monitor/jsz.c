@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/js_info.h"
 #include "broker/monitor/monitor.h"
 
 /* ---- pieces for /varz and /jsz ---- */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/js_info.h"
 #include "broker/monitor/monitor.h"
 
 static const char *id_of(const struct group_member *members, size_t count, node_id id, char *room)

@@ -5,6 +5,15 @@
 #include <string.h>
 
 #include "broker/core/subject.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/direct.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/local_consumer.h"
+#include "broker/js/consumer/pull.h"
 #include "broker/js/stream/publish_headers.h"
 
 #define API_HEAD_BYTES 8 /* $JS.API. */
@@ -78,20 +87,6 @@ static const struct api_endpoint *api_find(struct text subject, struct text *tok
     return NULL;
 }
 
-static struct stream *api_find_stream(struct engine *e, struct js_account *ja, struct text name)
-{
-    return state_stream(e->o.state, text_of(ja->account->name), name);
-}
-
-struct consumer *
-api_find_consumer(struct engine *e, struct js_account *ja, struct text stream, struct text consumer)
-{
-    struct stream *s = api_find_stream(e, ja, stream);
-    if (s == NULL) return NULL;
-    struct consumer *c = stream_consumer(s, consumer);
-    return c != NULL ? c : local_consumer_find(s, consumer);
-}
-
 /* ---- answers ---- */
 
 void api_release(struct api_call *c)
@@ -132,17 +127,6 @@ void api_end(struct api_call *c, struct api_answer *a)
     api_send(c, writer_all(&a->w));
     writer_free(&a->w);
     api_release(c);
-}
-
-void api_error(struct json_out *j, int code, const char *detail)
-{
-    char text[600];
-    const struct js_error_row *row = js_errors_row(code);
-    json_out_object(j, "error");
-    json_out_i64(j, "code", row == NULL ? 500 : row->code);
-    json_out_i64(j, "err_code", code);
-    json_out_string(j, "description", js_errors_text(code, detail, text, sizeof text));
-    json_out_object_end(j);
 }
 
 void api_fail(struct api_call *c, int code, const char *detail)
@@ -416,18 +400,6 @@ void api_answer_local(struct js_account *ja,
     json_out_object_end(&a.j);
     writer_put(out, a.w.base, a.w.bytes);
     writer_free(&a.w);
-}
-
-void api_nuid(struct engine *e, char *out)
-{
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    uint64_t bits = 0;
-    for (size_t i = 0; i < 22; i++) {
-        if (i % 10 == 0) bits = env_random(e->o.env);
-        out[i] = digits[bits % 62];
-        bits /= 62;
-    }
-    out[22] = '\0';
 }
 
 /* Reads and questions were ended before; calls with a proposal in flight come back by themselves.

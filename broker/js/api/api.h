@@ -4,9 +4,12 @@
  * proposes and answers with the result. Thread: loop. */
 #pragma once
 
+#include "broker/js/api/js_info.h"
+#include "broker/js/api/subject_list.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/common/js.h"
 #include "broker/js/common/js_json.h"
-#include "broker/js/api/subject_list.h"
+#include "broker/js/common/peer_messages.h"
 #include "store/base/json_out.h"
 
 enum api_flag {
@@ -27,14 +30,6 @@ struct api_endpoint {
 };
 
 #define API_TOKENS_MAX 3 /* wildcards of one endpoint */
-
-/* The subjects that a stream's info tells: found and put in order over several turns. */
-struct js_info_subjects {
-    struct subject_list list;
-    struct writer page; /* an object with those asked for */
-    struct json_out json;
-    uint64_t total;
-};
 
 struct api_call {
     struct list_node node; /* engine's calls */
@@ -75,7 +70,6 @@ struct api_answer {
     struct json_out j;
 };
 
-/* ---- api.c ---- */
 /* Any message to $JS.API.>. False: nobody serves it (no responders). */
 bool api_deliver(struct js_account *ja, const struct message *m);
 void api_begin(struct api_call *c, struct api_answer *a);
@@ -85,8 +79,6 @@ void api_end(struct api_call *c, struct api_answer *a);
 void api_release(struct api_call *c);
 /* An error as the answer; detail: what its text takes, "" for most. */
 void api_fail(struct api_call *c, int code, const char *detail);
-/* The same as a member of an answer that was begun. */
-void api_error(struct json_out *j, int code, const char *detail);
 /* Before a command for which every node looks at so many subjects or streams. Where they are many
  * an account has one such command on its way, so that others come in between. False: c is run
  * again. */
@@ -102,84 +94,8 @@ NODISCARD bool api_decode(struct api_call *c, const struct json_in_table *table,
 /* total, offset, limit. Returns the offset within total. */
 uint64_t api_page(struct api_answer *a, uint64_t total, uint64_t offset, uint64_t limit);
 void api_free(struct engine *e);
-struct consumer *api_find_consumer(struct engine *e,
-                                   struct js_account *ja,
-                                   struct text stream,
-                                   struct text consumer);
 /* A peer asks for one of this node's local consumers; out stays empty when it isn't here. */
 void api_answer_local(struct js_account *ja,
                       struct text subject,
                       struct text body,
                       struct writer *out);
-/* 22 characters, base 62, and a zero. */
-void api_nuid(struct engine *e, char *out);
-
-/* ---- js_info.c: the objects in answers ---- */
-void js_info_stream(struct engine *e, struct stream *s, struct json_out *j, const char *key);
-/* The members only, into an object that is open. */
-struct js_info_state {
-    bool deleted;
-    const struct js_info_subjects *subjects;
-    uint64_t offset; /* among these */
-};
-void js_info_stream_members(struct engine *e,
-                            struct stream *s,
-                            struct json_out *j,
-                            const struct js_info_state *how);
-/* False: the read is done again, and goes on with what is in i. */
-bool js_info_subjects(struct js_info_subjects *i,
-                      struct js_read *r,
-                      struct stream *s,
-                      struct text filter,
-                      uint64_t offset);
-void js_info_subjects_free(struct js_info_subjects *i); /* empty again */
-/* The leader of a single server's streams: INFO tells it, and the monitor; no other answer does. */
-void js_info_alone(struct engine *e, struct json_out *j);
-void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, const char *key);
-void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j);
-/* Eight characters that stand for a server's name, and a zero. */
-void js_info_peer_id(const char *name, char *out);
-
-/* ---- handlers ---- */
-void api_account_info(struct api_call *c);
-void api_account_purge(struct api_call *c);
-void api_stream_create(struct api_call *c);
-void api_stream_update(struct api_call *c);
-void api_stream_names(struct api_call *c);
-void api_stream_list(struct api_call *c);
-void api_stream_info(struct api_call *c);
-void api_stream_delete(struct api_call *c);
-void api_stream_purge(struct api_call *c);
-void api_stream_snapshot(struct api_call *c);
-void api_stream_restore(struct api_call *c);
-void api_message_get(struct api_call *c);
-void api_message_delete(struct api_call *c);
-void api_consumer_create(struct api_call *c);
-/* It is counted: whoever waits for that is answered before anything is delivered. */
-void api_consumer_counted(struct js_consumer *jc);
-void api_consumer_names(struct api_call *c);
-void api_consumer_list(struct api_call *c);
-void api_consumer_info(struct api_call *c);
-void api_consumer_delete(struct api_call *c);
-void api_consumer_pause(struct api_call *c);
-void api_consumer_unpin(struct api_call *c);
-void api_consumer_reset(struct api_call *c);
-/* The members of the answer for a consumer of this node only. */
-void api_consumer_reset_local(struct api_call *c, struct api_answer *a);
-void api_cluster_stepdown(struct api_call *c);
-void api_cluster_remove_peer(struct api_call *c);
-void api_cluster_remove_server(struct api_call *c);
-/* The engine stops: nothing of the call is waited for any more. */
-void api_cluster_free(struct api_call *c);
-
-/* ---- api_limits.c ---- */
-/* False: beyond the limits of this server or account, and answered. */
-bool api_limits_consumer(struct api_call *c, struct consumer_config *config);
-bool api_limits_stream(struct api_call *c, struct stream_config *config);
-bool api_limits_tier(struct api_call *c, int64_t replicas);
-
-/* ---- pedantic.c ---- */
-/* For who asks to be told, instead of silently given something else than the config says. False:
- * something would be changed, and that is answered. */
-bool pedantic_stream(struct api_call *c, struct text config);
-bool pedantic_consumer(struct api_call *c, struct text config);

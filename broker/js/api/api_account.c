@@ -1,5 +1,6 @@
 /* api_account.c - $JS.API.INFO (5.2). */
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
 
 static void account_limits(const struct account_limits *l, struct json_out *j)
 {

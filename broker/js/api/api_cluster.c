@@ -9,6 +9,9 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/common/peer_messages.h"
 
 #define CLUSTER_LOOK_NS (50 * NS_PER_MS)
 #define CLUSTER_SAY_NS (500 * NS_PER_MS)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_limits.h"
 #include "broker/js/codec/duration.h"
 
 static bool asks(struct text body, const char *member)

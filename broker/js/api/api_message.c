@@ -1,6 +1,9 @@
 /* api_message.c - STREAM.MSG.GET and STREAM.MSG.DELETE. */
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
 #include "broker/js/api/message_find.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
 
 static void message_answer(struct api_call *c, const struct store_msg *m, bool no_headers)

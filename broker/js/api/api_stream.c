@@ -3,6 +3,12 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/api_limits.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/api/pedantic.h"
+#include "broker/js/common/js_json.h"
+#include "broker/js/common/runtime.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/stream_rules.h"

@@ -8,8 +8,13 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/api/api.h"
-#include "broker/js/codec/duration.h"
+#include "broker/js/api/direct.h"
 #include "broker/js/api/message_find.h"
+#include "broker/js/api/subject_list.h"
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/unreadable.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/err.h"
 

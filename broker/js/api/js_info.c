@@ -4,7 +4,13 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/api/subject_list.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/stream/copy.h"
 
 #define INFO_SUBJECTS_PAGE 100000
 #define INFO_SUBJECTS_PART 4096 /* put in order in one turn: 2 to 3 ms */

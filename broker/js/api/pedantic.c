@@ -2,6 +2,7 @@
  * or a limit would change it, the request is refused instead (5.2, 8.2). Types that are wrong are
  * left to the config's own decoder. */
 #include "broker/js/api/api.h"
+#include "broker/js/api/pedantic.h"
 #include "broker/js/common/js_json.h"
 
 #define WINDOW_NS (120 * (int64_t)NS_PER_S) /* duplicate_window, when nothing is asked for */

@@ -13,7 +13,11 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/api/restore.h"
 #include "broker/js/codec/s2_frames.h"
+#include "broker/js/common/runtime.h"
 #include "store/base/err.h"
 #include "store/state/backup.h"
 #include "store/state/header.h"

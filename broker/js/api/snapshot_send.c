@@ -11,8 +11,13 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_handlers.h"
+#include "broker/js/api/js_info.h"
+#include "broker/js/api/snapshot_send.h"
 #include "broker/js/codec/duration.h"
 #include "broker/js/codec/s2_frames.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
 #include "store/state/backup.h"
 

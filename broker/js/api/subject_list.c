@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/common/engine_read.h"
 #include "store/base/subject_match.h"
 
 #define PART_PAGES 256 /* in one turn: 8,000 subjects, copied and sorted in 2 to 3 ms */

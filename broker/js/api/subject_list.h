@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/core/subject_trie.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/common/js.h"
 #include "store/base/arena.h"
 

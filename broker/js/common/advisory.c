@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/js/api/api.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/runtime.h"
 #include "store/base/json_out.h"
 
 #define ADVISORY_ROOM (2 * LIMIT_NAME_BYTES + 128)

@@ -4,7 +4,8 @@
  * thousands may have come at once. */
 #include <stdlib.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
 
 #define READ_BYTES KIB(2) /* what a read costs beside its answer, as if it were sent */
 
@@ -56,7 +57,7 @@ static void read_batch_done(struct read_index *r)
     while ((at = list_pop_front(&b->consumers)) != NULL) {
         struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, round);
         jc->rounds++;
-        pull_read_done(jc);
+        e->consumer_read(jc);
         engine_consumer_dirty(jc);
     }
     while ((at = list_pop_front(&b->reads)) != NULL)

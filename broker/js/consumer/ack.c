@@ -9,10 +9,12 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/codec/ack_subject.h"
-#include "broker/js/api/api.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/advisory.h"
 #include "broker/js/common/js_json.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
 #include "store/state/level.h"
 

@@ -7,7 +7,11 @@
  * again. */
 #include <stdlib.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/clockwork.h"
+#include "broker/js/consumer/local_consumer.h"
+#include "broker/js/consumer/push.h"
 
 #define EXPIRY_MESSAGES 4096            /* of one command */
 #define EXPIRY_RETRY_NS (5 * NS_PER_MS) /* between commands when the last one found nothing */

@@ -18,10 +18,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/api/api.h"
-#include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/codec/duration.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/deliver_ahead.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/consumer/redeliver.h"
+#include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/state/level.h"
@@ -628,7 +635,7 @@ static void deliver_count_local(struct js_consumer *jc)
     }
     e->counted = true;
     engine_consumer_later(jc);
-    if (!consumer_counting(jc->consumer)) api_consumer_counted(jc);
+    if (!consumer_counting(jc->consumer)) e->consumer_counted(jc);
 }
 
 void deliver_turn(struct js_consumer *jc)

@@ -5,9 +5,11 @@
  * listen for ever. */
 #include <stdlib.h>
 
-#include "broker/js/api/api.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/consumer/consumer_life.h"
 #include "broker/js/consumer/deliver.h"
-#include "broker/js/common/js.h"
+#include "broker/js/consumer/local_consumer.h"
+#include "broker/js/consumer/ordered.h"
 #include "store/state/audience.h"
 
 /* Ids of local consumers have no meaning outside this node: 0 is none of the state's. */
@@ -17,12 +19,6 @@ bool local_consumer_wanted(const struct stream *s, const struct consumer_config 
 {
     return s->config.retention == RETENTION_LIMITS && config->ack_policy == ACK_POLICY_NONE &&
            config->durable_name.bytes == 0 && (config->mem_storage || ordered_is(config));
-}
-
-struct consumer *local_consumer_find(const struct stream *s, struct text name)
-{
-    const struct js_stream *js = s->engine;
-    return map_get(&js->locals, name);
 }
 
 struct text local_consumer_name(const void *consumer)

@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ordered.h"
 
 #define ORDERED_BYTES KIB(64)           /* told in all; clients of the rest wait for heartbeats */
 #define ORDERED_GONE_NS (60 * NS_PER_S) /* by then a client that comes has missed them */

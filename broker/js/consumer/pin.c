@@ -6,7 +6,10 @@
  * asked for priority_timeout and nothing of it waits, or by UNPIN. */
 #include <string.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull_queue.h"
 
 bool pin_used(const struct js_consumer *jc)

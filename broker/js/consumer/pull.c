@@ -15,13 +15,17 @@
 #include <string.h>
 
 #include "broker/core/subject.h"
-#include "broker/js/api/api.h"
-#include "broker/js/consumer/deliver.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/common/js_json.h"
-#include "broker/js/stream/publish_headers.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/stream/engine_nobody.h"
+#include "broker/js/stream/publish_headers.h"
 
 #define PULL_LINGER_NS (2 * NS_PER_S)
 #define PULL_LAST_NS (100 * NS_PER_MS) /* for what was picked before it expired */

@@ -8,7 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
 
 #define PULL_SEEN_NS (10 * NS_PER_S) /* a remote node repeats every second what isn't served */
 

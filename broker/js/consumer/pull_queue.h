@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/js/common/js.h"
+#include "broker/js/common/peer_messages.h"
 
 #define PULL_ID_BITS 40 /* a request's id: boots of its node above, a count below */
 

@@ -11,9 +11,11 @@
 #include <string.h>
 
 #include "broker/core/subject.h"
-#include "broker/js/api/api.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/clockwork.h"
+#include "broker/js/consumer/push.h"
 #include "broker/js/stream/publish_headers.h"
 
 #define PUSH_WINDOW_MAX ((int64_t)MIB(32))

@@ -10,8 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
-#include "broker/js/common/js.h"
+#include "broker/js/consumer/redeliver.h"
 
 #define TAKEOVER_NS (2 * NS_PER_S)
 #define TAKEOVER_NAK_NS (100 * NS_PER_MS) /* the last leader may have heard it, too */

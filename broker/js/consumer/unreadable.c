@@ -10,12 +10,14 @@
  *
  * A delivery is held, too, when this node hears of it late (deliver.c): until its state is that of
  * the others, which says if the message is still this client's. */
-#include "broker/js/common/js.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/unreadable.h"
 #include "store/base/logger.h"
 
 #define UNREADABLE_AGAIN_NS (100 * NS_PER_MS)

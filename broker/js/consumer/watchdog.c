@@ -1,9 +1,11 @@
 /* watchdog.c - the invariant of deliveries, looked at every second where they are decided: messages
  * there and somebody waiting imply a delivery in flight or a known reason. The count must stay 0; a
  * violation is mended by starting over from what was applied. */
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
-#include "broker/js/common/js.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/consumer/watchdog.h"
 #include "store/base/logger.h"
 
 #define WATCHDOG_NS (2 * NS_PER_S)

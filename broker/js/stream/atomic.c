@@ -11,7 +11,10 @@
 #include <string.h>
 
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/atomic.h"
+#include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
 

@@ -13,7 +13,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/copy.h"
 #include "store/state/stream_rules.h"
 
 #define COPY_MESSAGES 500   /* of one command: a turn stays below 5 ms */

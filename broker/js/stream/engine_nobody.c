@@ -5,7 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/common/js.h"
+#include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/engine_nobody.h"
+#include "broker/js/stream/schedule.h"
 
 void engine_nobody_say(struct engine *e, struct account *a, struct text to, struct text subject)
 {

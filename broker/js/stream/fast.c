@@ -8,9 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/api/api.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/fast.h"
+#include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
 

@@ -10,10 +10,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/api/api.h"
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/atomic.h"
+#include "broker/js/stream/copy.h"
+#include "broker/js/stream/engine_nobody.h"
+#include "broker/js/stream/fast.h"
+#include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
+#include "broker/js/stream/schedule.h"
 #include "store/base/json_out.h"
 #include "store/state/counter.h"
 #include "store/state/header.h"

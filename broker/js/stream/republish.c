@@ -7,7 +7,8 @@
 #include <string.h>
 
 #include "broker/js/codec/duration.h"
-#include "broker/js/common/js.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/republish.h"
 #include "store/base/json_out.h"
 
 static void put_text(struct writer *w, struct text t)

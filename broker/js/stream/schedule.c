@@ -10,9 +10,10 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/codec/cron.h"
-#include "broker/js/common/js.h"
-#include "broker/js/stream/publish_headers.h"
 #include "broker/js/codec/zone.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/publish_headers.h"
+#include "broker/js/stream/schedule.h"
 #include "store/base/err.h"
 #include "store/state/header.h"
 

@@ -1,5 +1,6 @@
 /* bounds_test.c - requests and acks that are longer, earlier or more than anybody expects, or late. */
 #include "broker/js/common/js.h"
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define LONG_BYTES 100000

@@ -1,4 +1,5 @@
 /* cold_test.c - messages that lie on disk alone, on a node that sends what another one decides. */
+#include "broker/js/engine.h"
 #include "store/store_types.h"
 #include "tests/unit/broker/js/js_world.h"
 

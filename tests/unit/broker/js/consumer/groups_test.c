@@ -1,4 +1,5 @@
 /* groups_test.c - priority groups: who among waiting pulls is served. */
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define GROUP(policy) "'durable_name':'c','ack_policy':'explicit','priority_groups':['A']," policy

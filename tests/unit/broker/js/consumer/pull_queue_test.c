@@ -2,6 +2,8 @@
  * what the test says of it: the calls of cluster/cluster.h that the engine makes are defined here. */
 #include "broker/js/common/js.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/engine.h"
+#include "broker/js/engine_frames.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define OTHER 9

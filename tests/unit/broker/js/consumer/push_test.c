@@ -1,4 +1,5 @@
 /* push_test.c - who is sent to, and what holds that up. */
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define PUSH                                                                                       \

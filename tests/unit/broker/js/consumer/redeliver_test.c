@@ -1,4 +1,5 @@
 /* redeliver_test.c - when a message comes again. */
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 /* Nobody had more time to ack because a clock was set, or a machine slept. */

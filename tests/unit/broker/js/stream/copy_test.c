@@ -1,5 +1,6 @@
 /* copy_test.c - what the engine does by itself: mirrors and sources follow, messages are
  * republished, mirrors answer direct gets. */
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 static void a_mirror_follows_and_answers_for_its_origin(void **test)

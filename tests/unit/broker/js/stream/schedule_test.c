@@ -1,4 +1,5 @@
 /* schedule_test.c - who fires message schedules, and when. */
+#include "broker/js/engine.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define SCHEDULES ",'subjects':['s.*'],'allow_msg_schedules':true"

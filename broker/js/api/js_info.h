@@ -1,0 +1,39 @@
+/* js_info.h - streams and consumers as JSON objects in answers. Thread: loop. */
+#pragma once
+
+#include "broker/js/api/subject_list.h"
+#include "broker/js/common/engine_read.h"
+#include "store/base/json_out.h"
+
+/* The subjects that a stream's info tells: found and put in order over several turns. */
+struct js_info_subjects {
+    struct subject_list list;
+    struct writer page; /* an object with those asked for */
+    struct json_out json;
+    uint64_t total;
+};
+
+void js_info_stream(struct engine *e, struct stream *s, struct json_out *j, const char *key);
+/* The members only, into an object that is open. */
+struct js_info_state {
+    bool deleted;
+    const struct js_info_subjects *subjects;
+    uint64_t offset; /* among these */
+};
+void js_info_stream_members(struct engine *e,
+                            struct stream *s,
+                            struct json_out *j,
+                            const struct js_info_state *how);
+/* False: the read is done again, and goes on with what is in i. */
+bool js_info_subjects(struct js_info_subjects *i,
+                      struct js_read *r,
+                      struct stream *s,
+                      struct text filter,
+                      uint64_t offset);
+void js_info_subjects_free(struct js_info_subjects *i); /* empty again */
+/* The leader of a single server's streams: INFO tells it, and the monitor; no other answer does. */
+void js_info_alone(struct engine *e, struct json_out *j);
+void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, const char *key);
+void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j);
+/* Eight characters that stand for a server's name, and a zero. */
+void js_info_peer_id(const char *name, char *out);

@@ -1,0 +1,9 @@
+/* pedantic.h - requests that ask to be refused rather than adjusted. */
+#pragma once
+
+#include "broker/js/api/api.h"
+
+/* For who asks to be told, instead of silently given something else than the config says. False:
+ * something would be changed, and that is answered. */
+bool pedantic_stream(struct api_call *c, struct text config);
+bool pedantic_consumer(struct api_call *c, struct text config);

@@ -1,0 +1,30 @@
+/* engine_options.h - what the JetStream engine is made with. */
+#pragma once
+
+#include "broker/core/router.h"
+#include "cluster/cluster.h"
+#include "raft/group.h"
+#include "store/state/state.h"
+
+struct engine_options {
+    struct env *env;
+    struct router *router;
+    struct accounts *accounts;
+    struct group *group;
+    struct state *state;
+    struct cluster *cluster; /* NULL: single node */
+    node_id self;
+    const char *server_name, *server_id, *version, *cluster_name, *domain;
+    uint64_t max_payload;
+    bool lenient; /* members of a config that nobody knows are ignored, not refused */
+    int64_t max_memory, max_file;
+    struct engine_limits {
+        int64_t ack_pending, request_batch, duplicates_ns; /* of consumers and streams; 0: none */
+    } limits;
+    /* Hold client publishers back (true) or let them go: proposals outstanding are over budget. */
+    void (*pressure)(void *ctx, bool hold);
+    /* May this client publish there (or, hears, subscribe)? Asked of subjects that a message names
+     * beside its own. NULL: anybody may. */
+    bool (*allowed)(void *ctx, const struct conn *from, struct text subject, bool hears);
+    void *ctx;
+};

@@ -1,0 +1,35 @@
+/* engine_read.h - linearizable reads. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+/* A linearizable read: done runs when this node's state holds all that was acknowledged before. One
+ * round serves all reads of a turn. */
+struct js_read {
+    struct list_node node;
+    struct js_account *account; /* set by engine_read */
+    void (*done)(struct js_read *r);
+    size_t bytes;   /* held by it: it may wait for more than its round */
+    bool behind;    /* it sees what this node's clients sent before it without waiting for an answer */
+    unsigned tries; /* times it met a damaged message */
+    uint64_t block; /* that must be read first; 0: any */
+    uint8_t block_tries;
+    stream_seq resume; /* where its scan goes on; 0: it begins */
+};
+void engine_read(struct js_account *ja, struct js_read *r);
+/* While nobody leads, all who ask wait: is that enough? Then who comes is not answered. */
+bool engine_read_full(const struct js_account *ja);
+/* r goes, with all that it holds. Harmless for one that never began. */
+void engine_read_end(struct js_read *r);
+/* done again in the next turn: it has looked at much. */
+void engine_read_later(struct engine *e, struct js_read *r);
+/* The consumer's turn comes when this node's state holds all that was acknowledged until now. */
+void engine_read_consumer(struct js_consumer *jc);
+/* For one that will hold much memory while it goes on, or a command that takes every node long.
+ * False: another one of the account does; r is done again when its turn comes. */
+bool engine_read_alone(struct js_read *r, enum js_alone kind);
+/* That is given back before r goes; harmless for any other. */
+void engine_read_alone_end(struct js_read *r);
+void engine_read_turn(struct engine *e); /* starts a round for those of this turn */
+void engine_read_more(struct engine *e); /* those whose round is over, as far as a turn allows */
+void engine_read_free(struct engine *e);

@@ -1,0 +1,260 @@
+/* peer_messages.c - sends FRAME_ENGINE messages to the engines of other nodes. */
+#include "broker/js/common/peer_messages.h"
+
+#include "store/base/err.h"
+#include "store/base/logger.h"
+
+#define ASK_TIMEOUT_NS (500 * NS_PER_MS)
+#define ASK_BODY_BYTES KIB(64)
+#define AWAY_NS_MAX (60 * NS_PER_S) /* then a peer's clients don't count any more */
+
+/* ---- out ---- */
+
+static void frame_begin(struct writer *w, enum engine_frame kind)
+{
+    writer_init(w, 64);
+    writer_u8(w, (uint8_t)kind);
+}
+static void frame_send(struct engine *e, node_id node, struct writer *w)
+{
+    struct slice part = writer_take(w);
+    cluster_send(e->o.cluster, node, CLUSTER_CONTROL, FRAME_ENGINE, &part, 1);
+}
+static bool leader_elsewhere(const struct engine *e)
+{
+    return e->o.cluster != NULL && e->leader != 0 && e->leader != e->o.self;
+}
+
+void engine_frames_pull(struct engine *e, const struct pull_registration *r)
+{
+    struct writer w;
+    if (!leader_elsewhere(e)) return;
+    frame_begin(&w, ENGINE_PULL);
+    writer_u32(&w, r->consumer);
+    writer_u64(&w, r->id);
+    writer_i64(&w, r->batch);
+    writer_i64(&w, r->bytes);
+    writer_u64(&w, r->sent);
+    writer_u8(&w, (uint8_t)((r->no_wait ? PULL_FLAG_NO_WAIT : 0) |
+                            (r->has_expires ? PULL_FLAG_EXPIRES : 0) |
+                            (r->has_heartbeat ? PULL_FLAG_HEARTBEAT : 0)));
+    writer_i64(&w, r->min_pending);
+    writer_i64(&w, r->min_ack_pending);
+    writer_u8(&w, r->priority);
+    writer_text16(&w, r->pin);
+    frame_send(e, e->leader, &w);
+}
+
+void engine_frames_pull_end(struct engine *e, uint32_t consumer, uint64_t id, bool expired)
+{
+    struct writer w;
+    if (!leader_elsewhere(e)) return;
+    frame_begin(&w, ENGINE_PULL_END);
+    writer_u32(&w, consumer);
+    writer_u64(&w, id);
+    writer_u8(&w, expired);
+    frame_send(e, e->leader, &w);
+}
+
+void engine_frames_status(struct engine *e, node_id node, uint64_t id, int code, uint64_t sent)
+{
+    struct writer w;
+    if (e->o.cluster == NULL) return;
+    frame_begin(&w, ENGINE_STATUS);
+    writer_u64(&w, id);
+    writer_u8(&w, (uint8_t)code);
+    writer_u64(&w, sent);
+    frame_send(e, node, &w);
+}
+
+static void frame_to_leader(struct engine *e, enum engine_frame kind, node_id node)
+{
+    struct writer w;
+    if (!leader_elsewhere(e)) return;
+    frame_begin(&w, kind);
+    writer_u64(&w, node);
+    frame_send(e, e->leader, &w);
+}
+
+void engine_frames_stepdown(struct engine *e, node_id to)
+{
+    if (e->leads)
+        group_handover(e->o.group, to, NULL, NULL);
+    else
+        frame_to_leader(e, ENGINE_STEPDOWN, to);
+}
+
+void engine_frames_remove_here(struct engine *e, node_id node)
+{
+    int rc = group_member_remove(e->o.group, node);
+    if (rc != 0) LOG(DBG, "JetStream: a member can't be removed here: %s", err_text(rc));
+}
+
+void engine_frames_remove(struct engine *e, node_id node)
+{
+    if (e->leads)
+        engine_frames_remove_here(e, node);
+    else
+        frame_to_leader(e, ENGINE_REMOVE, node);
+}
+
+/* A node hears of a new leader before that one is ready, and what it says too early is dropped. */
+void engine_frames_leads(struct engine *e)
+{
+    struct cluster_peer *p = NULL;
+    if (e->o.cluster == NULL) return;
+    while ((p = cluster_partner_next(e->o.cluster, p)) != NULL) {
+        struct writer w;
+        frame_begin(&w, ENGINE_LEADS);
+        frame_send(e, p->id, &w);
+    }
+}
+
+void engine_frames_pin(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    struct cluster_peer *p = NULL;
+    if (e->o.cluster == NULL || jc->consumer->local) return;
+    while ((p = cluster_partner_next(e->o.cluster, p)) != NULL) {
+        struct writer w;
+        frame_begin(&w, ENGINE_PIN);
+        writer_u32(&w, jc->consumer->id);
+        writer_i64(&w, jc->pin.since_ns);
+        writer_text16(&w, text_of(jc->pin.id));
+        frame_send(e, p->id, &w);
+    }
+}
+
+void engine_frames_unpin(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    struct writer w;
+    if (!leader_elsewhere(e)) return;
+    frame_begin(&w, ENGINE_UNPIN);
+    writer_u32(&w, jc->consumer->id);
+    frame_send(e, e->leader, &w);
+}
+
+void engine_frames_flow(struct js_consumer *jc, bool behind)
+{
+    struct engine *e = jc->engine;
+    struct writer w;
+    if (!leader_elsewhere(e) || jc->consumer->local) return;
+    frame_begin(&w, ENGINE_FLOW);
+    writer_u32(&w, jc->consumer->id);
+    writer_u8(&w, behind);
+    frame_send(e, e->leader, &w);
+}
+
+void engine_frames_ordered(struct engine *e, struct text inboxes)
+{
+    struct cluster_peer *p = NULL;
+    if (e->o.cluster == NULL) return;
+    while ((p = cluster_partner_next(e->o.cluster, p)) != NULL) {
+        struct writer w;
+        frame_begin(&w, ENGINE_ORDERED);
+        writer_u64(&w, e->boots);
+        writer_put(&w, inboxes.at, inboxes.bytes);
+        frame_send(e, p->id, &w);
+    }
+}
+
+void engine_frames_boots_tell(struct engine *e)
+{
+    struct writer w;
+    if (!leader_elsewhere(e)) return;
+    frame_begin(&w, ENGINE_BOOTS);
+    writer_u64(&w, e->boots);
+    frame_send(e, e->leader, &w);
+}
+
+/* ---- questions ---- */
+
+void engine_frames_ask_end(struct engine_ask *a, struct text answer)
+{
+    list_remove(&a->node);
+    wheel_stop(a->engine->wheel, &a->timeout);
+    a->done(a, answer);
+}
+static void ask_timeout(struct wheel_entry *w)
+{
+    engine_frames_ask_end(CONTAINER_OF(w, struct engine_ask, timeout), (struct text){0});
+}
+
+void engine_frames_ask(struct engine *e,
+                       struct engine_ask *a,
+                       struct account *account,
+                       struct text subject,
+                       struct text body)
+{
+    a->engine = e;
+    a->id = ++e->ask_last;
+    a->missing = 0;
+    a->timeout.cb = ask_timeout;
+    if (e->o.cluster != NULL && body.bytes <= ASK_BODY_BYTES && subject.bytes <= UINT16_MAX) {
+        struct cluster_peer *p = NULL;
+        while ((p = cluster_partner_next(e->o.cluster, p)) != NULL) {
+            struct writer w;
+            frame_begin(&w, ENGINE_ASK);
+            writer_u64(&w, a->id);
+            writer_text16(&w, text_of(account->name));
+            writer_text16(&w, subject);
+            writer_text32(&w, body);
+            frame_send(e, p->id, &w);
+            a->missing++;
+        }
+    }
+    if (a->missing == 0) {
+        a->done(a, (struct text){0});
+        return;
+    }
+    list_push_back(&e->asks, &a->node);
+    wheel_start_in(e->wheel, &a->timeout, ASK_TIMEOUT_NS);
+}
+
+void engine_frames_answer(struct engine *e, node_id to, uint64_t id, struct text answer)
+{
+    struct writer w;
+    frame_begin(&w, ENGINE_ANSWER);
+    writer_u64(&w, id);
+    writer_text32(&w, answer);
+    frame_send(e, to, &w);
+}
+
+/* ---- which peers are up ---- */
+
+uint64_t engine_frames_boots(const struct engine *e, node_id node)
+{
+    if (e->o.cluster == NULL) return 0;
+    const struct cluster_peer *p = cluster_peer(e->o.cluster, node);
+    if (p == NULL || !p->up) return 0;
+    LIST_FOREACH (n, &e->nodes) {
+        const struct engine_node *each = CONTAINER_OF(n, struct engine_node, node);
+        if (each->id == node) return each->boots;
+    }
+    return 0;
+}
+
+static size_t peers_away(const struct engine *e)
+{
+    struct cluster_peer *p = NULL;
+    size_t count = 0;
+    while (e->o.cluster != NULL && (p = cluster_peer_next(e->o.cluster, p)) != NULL)
+        count += !p->up;
+    return count;
+}
+
+bool engine_frames_away(const struct engine *e)
+{
+    if (peers_away(e) > e->away) return true; /* since the last tick */
+    return e->away != 0 && env_mono(e->o.env).ns - e->away_since.ns < AWAY_NS_MAX;
+}
+
+/* Some may stay away for good: each that goes, or comes back, counts. */
+void engine_frames_away_tick(struct engine *e)
+{
+    size_t away = peers_away(e);
+    if (away > e->away) e->away_since = env_mono(e->o.env);
+    if (away < e->away) e->back_since = env_mono(e->o.env);
+    e->away = away;
+}

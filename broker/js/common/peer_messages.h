@@ -1,0 +1,100 @@
+/* clang-format off */
+/* peer_messages.h - FRAME_ENGINE: what engines of different nodes tell each other.
+ *
+ *   boots     u64                 the sender's incarnation, to the leader, every second
+ *   pull      u32 consumer, u64 id, i64 batch, i64 bytes, u64 sent, u8 flags, i64 min_pending,
+ *             i64 min_ack_pending, u8 priority, text16 pin
+ *                                 a client of the sender's waits; said again
+ *   pull end  u32 consumer, u64 id, u8 expired   it is gone; or waits for a status, behind what was
+ *                                 picked for it
+ *   status    u64 id, u8 code, u64 sent   the leader ends a request
+ *   stepdown  u64 node            to the leader: hand over, to this one (0: to anyone)
+ *   remove    u64 node            to the leader: this member is to go
+ *   ask       u64 id, text16 account, text16 subject, text32 body   have you this local consumer?
+ *                                 for a pull request, the body begins with its text16 inbox
+ *   answer    u64 id, text32 answer   empty: no
+ *   pin       u32 consumer, i64 since, text16 id   whom the leader has pinned; empty: nobody
+ *   unpin     u32 consumer        to the leader
+ *   flow      u32 consumer, u8 behind   to the leader: does the client that we send to keep up?
+ *   leads                         from a new leader, ready: say again what you told its predecessor
+ *   ordered   u64 boots, n x (text16 account, text16 inbox)   all ordered consumers of the sender
+ *
+ * Any of them may be lost with a link: whoever needs one says it again, or gives up in time. */
+/* clang-format on */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+enum engine_frame {
+    ENGINE_BOOTS = 1,
+    ENGINE_PULL,
+    ENGINE_PULL_END,
+    ENGINE_STATUS,
+    ENGINE_STEPDOWN,
+    ENGINE_ASK,
+    ENGINE_ANSWER,
+    ENGINE_LEADS,
+    ENGINE_PIN,
+    ENGINE_UNPIN,
+    ENGINE_REMOVE,
+    ENGINE_ORDERED,
+    ENGINE_FLOW
+};
+enum pull_flag { PULL_FLAG_NO_WAIT = 1, PULL_FLAG_EXPIRES = 2, PULL_FLAG_HEARTBEAT = 4 };
+
+struct engine_node {
+    struct list_node node;
+    node_id id;
+    uint64_t boots;
+};
+
+struct pull_registration {
+    uint32_t consumer;
+    uint64_t id;
+    int64_t batch, bytes; /* still to come; bytes 0: no limit */
+    uint64_t sent;        /* so far */
+    struct mono due;      /* when it expires, by this node's clock; isn't told to others */
+    bool no_wait, has_expires, has_heartbeat;
+    int64_t min_pending, min_ack_pending;
+    uint8_t priority;
+    struct text pin; /* the client's; empty: none */
+};
+void engine_frames_pull(struct engine *e, const struct pull_registration *r);
+void engine_frames_pull_end(struct engine *e, uint32_t consumer, uint64_t id, bool expired);
+void engine_frames_status(struct engine *e, node_id node, uint64_t id, int code, uint64_t sent);
+/* To the leader: hand over, to that node or, 0, to anyone; remove that node. */
+void engine_frames_stepdown(struct engine *e, node_id to);
+void engine_frames_remove(struct engine *e, node_id node);
+void engine_frames_leads(struct engine *e);
+void engine_frames_pin(struct js_consumer *jc);   /* to all peers: who is pinned now */
+void engine_frames_unpin(struct js_consumer *jc); /* to the leader */
+void engine_frames_flow(struct js_consumer *jc, bool behind);
+void engine_frames_ordered(struct engine *e, struct text inboxes); /* to all peers */
+/* An API request that concerns a local consumer somewhere else: all peers are asked, done once.
+ * answer empty: nobody has it. */
+struct engine_ask {
+    struct list_node node;
+    uint64_t id;
+    unsigned missing;
+    struct wheel_entry timeout;
+    struct engine *engine;
+    void (*done)(struct engine_ask *a, struct text answer);
+};
+void engine_frames_ask(struct engine *e,
+                       struct engine_ask *a,
+                       struct account *account,
+                       struct text subject,
+                       struct text body);
+/* A peer went lately: whether its clients still listen isn't known. */
+bool engine_frames_away(const struct engine *e);
+/* 0: not known, don't send there. */
+uint64_t engine_frames_boots(const struct engine *e, node_id node);
+void engine_frames_answer(struct engine *e, node_id to, uint64_t id, struct text answer);
+/* Completes a question with this answer. */
+void engine_frames_ask_end(struct engine_ask *a, struct text answer);
+/* Sends this node's incarnation to the leader, if that is another node. */
+void engine_frames_boots_tell(struct engine *e);
+/* Notes when a peer went down or came back. Runs once a second. */
+void engine_frames_away_tick(struct engine *e);
+/* On the leader: starts the removal of a member. */
+void engine_frames_remove_here(struct engine *e, node_id node);

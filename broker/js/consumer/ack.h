@@ -1,0 +1,10 @@
+/* ack.h - turns acks into commands. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+bool ack_deliver(struct js_account *ja, const struct message *m);
+void ack_flush(struct js_consumer *jc);
+void ack_free(struct js_consumer *jc);
+/* Messages that couldn't be handed to anybody come back soon, as if they hadn't been sent. */
+void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, size_t count);

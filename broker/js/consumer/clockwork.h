@@ -1,0 +1,10 @@
+/* clockwork.h - the leader's expiry timers. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+void clockwork_arm(struct engine *e);
+void clockwork_timer(struct env_timer *t);
+void clockwork_idle(struct wheel_entry *w);
+/* Starts or moves the deadline after which a consumer that nobody uses is deleted. */
+void clockwork_idle_arm(struct js_consumer *jc);

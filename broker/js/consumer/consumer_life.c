@@ -1,0 +1,96 @@
+/* consumer_life.c - creates, updates and closes the engine's side of a consumer. */
+#include "broker/js/consumer/consumer_life.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/clockwork.h"
+#include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/consumer/redeliver.h"
+#include "broker/js/consumer/unreadable.h"
+
+static struct text consumer_ack_head(const struct js_stream *js, const struct consumer *c)
+{
+    size_t bytes = strlen(js->name) + c->name.bytes + 10;
+    char *at = check_alloc(bytes + 1);
+    int n = snprintf(at, bytes + 1, "$JS.ACK.%s.%.*s.", js->name, (int)c->name.bytes, c->name.at);
+    CHECK_EQ(n, bytes);
+    return (struct text){.at = at, .bytes = bytes};
+}
+
+struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
+{
+    struct js_stream *js = c->stream->engine;
+    struct js_consumer *jc = check_alloc(sizeof *jc);
+    jc->engine = e;
+    jc->consumer = c;
+    jc->stream = engine_stream_ref(js);
+    jc->refs = 1;
+    jc->push = c->config.deliver_subject.bytes != 0;
+    jc->ack_head = consumer_ack_head(js, c);
+    jc->active = env_mono(e->o.env);
+    jc->ahead_missed = js->ahead.seen;
+    list_init(&jc->waiting);
+    list_init(&jc->flights);
+    list_init(&jc->pulls);
+    list_init(&jc->pulls_over);
+    list_init(&jc->acks.replies);
+    jc->cursor.patient = true;
+    jc->redeliver.cb = redeliver_timer;
+    jc->pause.cb = deliver_timer;
+    jc->pace.cb = deliver_pace_timer;
+    jc->idle.cb = clockwork_idle;
+    jc->pin.timer.cb = pin_timer;
+    list_push_back(&js->consumers, &jc->in_stream);
+    c->engine = jc;
+    if (jc->push) push_open(jc);
+    clockwork_idle_arm(jc);
+    if (engine_decides(jc)) redeliver_reset(jc);
+    engine_consumer_dirty(jc);
+    return jc;
+}
+
+void engine_consumer_changed(struct js_consumer *jc)
+{
+    const struct consumer *c = jc->consumer;
+    if (jc->push) push_close(jc);
+    jc->push = c->config.deliver_subject.bytes != 0;
+    if (jc->push) push_open(jc);
+    /* What is picked may not be what it wants now: picks begin anew when those are back. */
+    if (jc->flight_count == 0)
+        jc->position = 0;
+    else
+        jc->refused = true;
+    redeliver_reset(jc);
+    jc->active = env_mono(jc->engine->o.env); /* a threshold that is new begins now */
+    clockwork_idle_arm(jc);
+    engine_consumer_dirty(jc);
+}
+
+void engine_consumer_end(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    /* When the node stops, the consumer lives on: its clients ask another node. */
+    struct text gone = TEXT("NATS/1.0 409 Consumer Deleted\r\n\r\n");
+    pull_end_all(jc, e->started ? gone : (struct text){0});
+    if (jc->push) push_close(jc);
+    deliver_reset(jc);
+    ack_free(jc);
+    unreadable_end(jc);
+    struct wheel_entry *timers[] = {&jc->redeliver, &jc->pause, &jc->idle, &jc->pace,
+                                    &jc->pin.timer};
+    for (size_t i = 0; i < ARRAY_COUNT(timers); i++)
+        wheel_stop(e->wheel, timers[i]);
+    store_cursor_close(&jc->cursor);
+    list_remove(&jc->dirty);
+    list_remove(&jc->in_acks);
+    list_remove(&jc->in_stream);
+    jc->consumer->engine = NULL;
+    jc->consumer = NULL;
+    engine_consumer_release(jc);
+}

@@ -1,0 +1,14 @@
+/* local_consumer.h - consumers that live only on their client's node. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+struct consumer_config;
+/* True when a consumer like this lives on its client's node only. */
+bool local_consumer_wanted(const struct stream *s, const struct consumer_config *config);
+/* Takes over config. E_CORRUPT: where it begins can't be read now. */
+NODISCARD int
+local_consumer_new(struct js_stream *js, struct consumer_config *config, struct js_consumer **out);
+void local_consumer_delete(struct js_consumer *jc);
+struct text local_consumer_name(const void *consumer); /* of js_stream.locals */
+void local_consumer_end_all(struct js_stream *js);

@@ -1,0 +1,10 @@
+/* ordered.h - resets ordered consumers whose node is down. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+/* What client libraries ask for when they check the sequence themselves. */
+bool ordered_is(const struct consumer_config *c);
+void ordered_tick(struct engine *e);
+void ordered_take(struct engine *e, node_id from, struct reader *r); /* all that a peer has */
+void ordered_free(struct engine *e);

@@ -1,0 +1,26 @@
+/* push.h - push consumers: interest, heartbeats, flow control and rate. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+void push_open(struct js_consumer *jc);
+void push_close(struct js_consumer *jc);
+/* The nodes that have somebody on the deliver subject. */
+size_t push_nodes(const struct js_consumer *jc, struct router_node *out, size_t max);
+bool push_bound(const struct js_consumer *jc);
+bool push_reachable(const struct js_consumer *jc); /* and on a node that can be sent to */
+/* Which node gets the next messages, and at most how many of `count`. 0: nobody. */
+node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, uint64_t *request);
+void push_sent(struct js_consumer *jc, int64_t bytes, const struct state_item *item);
+bool push_stalled(const struct js_consumer *jc);
+/* How many bytes may be picked now, of `most`: what is in flight counts as if it were sent. */
+int64_t push_room(const struct js_consumer *jc, int64_t most);
+/* This node sent all of a command. */
+void push_sent_all(struct js_consumer *jc);
+/* The node that sends says whether its client keeps up. */
+void push_told(struct js_consumer *jc, bool behind);
+void push_tick(struct js_consumer *jc);
+bool push_fc_deliver(struct js_account *ja, const struct message *m);
+/* How many bytes rate_limit_bps allows now; INT64_MAX: no limit. When it is 0, jc is woken later.
+ */
+int64_t push_rate(struct js_consumer *jc);

@@ -1,0 +1,11 @@
+/* engine_accounts.h - the engine's subscriptions and limits in each account. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+/* All accounts that aren't yet: at the start, and when a reload brought new ones. */
+void engine_accounts_open(struct engine *e);
+void engine_accounts_open_one(struct engine *e, struct account *a);
+void engine_accounts_close(struct js_account *ja);
+/* The leader proposes what the configuration grants. */
+void engine_accounts_limits(struct engine *e);

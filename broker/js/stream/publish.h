@@ -1,0 +1,31 @@
+/* publish.h - from a published message to its PubAck. Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+#include "broker/js/stream/publish_headers.h"
+
+bool publish_deliver(struct sub *s, const struct message *m);
+void publish_pool_free(struct engine *e);
+void publish_pressure(struct engine *e);
+#define PUBLISH_DETAIL_BYTES 80
+/* What can be refused without the state; 0: fine. detail: room for what the error's text takes. */
+int publish_refused(struct js_stream *js,
+                    const struct message *m,
+                    struct publish_headers *h,
+                    char detail[PUBLISH_DETAIL_BYTES]);
+/* An answer with an error, where one is wanted. */
+void publish_error(struct js_stream *js,
+                   struct account *a,
+                   struct text to,
+                   int code,
+                   const char *detail);
+/* The message as a command; scratch: to be freed when its base isn't NULL. */
+struct command_publish publish_command(const struct js_stream *js,
+                                       const struct message *m,
+                                       const struct publish_headers *h,
+                                       struct writer *scratch);
+/* Sends the message's PubAck when the proposal is applied; tail: what it says behind the sequence.
+ * NULL: nobody waits for it. */
+struct proposal *publish_await(struct js_stream *js, const struct message *m, struct text tail);
+/* Messages are refused from now on, since the disks are full; or taken again (publish.c). */
+void publish_disk_full(struct engine *e, bool full);
