@@ -23,6 +23,7 @@
 #include "broker/js/consumer/consumer_life.h"
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/deliver_ahead.h"
+#include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/local_consumer.h"
 #include "broker/js/consumer/ordered.h"
 #include "broker/js/consumer/pin.h"
@@ -73,7 +74,8 @@ static void turn_streams(struct engine *e)
         if (js->stream->config.allow_msg_schedules) schedule_arm(js);
         LIST_FOREACH_SAFE (n, next, &js->consumers) {
             struct js_consumer *jc = CONTAINER_OF(n, struct js_consumer, in_stream);
-            if (jc->consumer->num_pending != 0 || deliver_again(jc) || jc->scan) deliver_turn(jc);
+            if (jc->consumer->num_pending != 0 || deliver_again(jc) || jc->leader.scan)
+                deliver_turn(jc);
         }
     }
 }

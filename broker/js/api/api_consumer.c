@@ -526,7 +526,7 @@ void api_consumer_reset_local(struct api_call *c, struct api_answer *a)
         api_error(&a->j, JS_CONSUMER_INVALID_RESET, why);
         return;
     }
-    ((struct js_consumer *)c->consumer->engine)->position = 0;
+    ((struct js_consumer *)c->consumer->engine)->leader.position = 0;
     engine_consumer_dirty(c->consumer->engine);
     js_info_consumer_members(c->engine, c->consumer, &a->j);
     json_out_u64(&a->j, "reset_seq", c->consumer->delivered.sseq + 1);

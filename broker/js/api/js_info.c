@@ -330,7 +330,7 @@ info_sequence(struct json_out *j, const char *key, uint64_t cseq, uint64_t sseq,
 static uint64_t info_waiting(const struct js_consumer *jc)
 {
     if (jc == NULL) return 0;
-    return engine_decides(jc) ? jc->waiting_count : jc->pull_count;
+    return engine_decides(jc) ? jc->leader.waiting_count : jc->client.pull_count;
 }
 
 static void info_groups(const struct consumer *c, struct json_out *j)

@@ -55,8 +55,8 @@ static void read_batch_done(struct read_index *r)
     list_remove(&b->node);
     if (b->since.ns > e->read_at.ns) e->read_at = b->since;
     while ((at = list_pop_front(&b->consumers)) != NULL) {
-        struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, round);
-        jc->rounds++;
+        struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, client.round);
+        jc->client.rounds++;
         e->consumer_read(jc);
         engine_consumer_dirty(jc);
     }
@@ -99,7 +99,7 @@ void engine_read(struct js_account *ja, struct js_read *r)
 
 void engine_read_consumer(struct js_consumer *jc)
 {
-    if (!list_linked(&jc->round)) list_push_back(&jc->engine->rounds, &jc->round);
+    if (!list_linked(&jc->client.round)) list_push_back(&jc->engine->rounds, &jc->client.round);
     engine_wake(jc->engine);
 }
 

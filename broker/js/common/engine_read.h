@@ -9,8 +9,8 @@ struct js_read {
     struct list_node node;
     struct js_account *account; /* set by engine_read */
     void (*done)(struct js_read *r);
-    size_t bytes;   /* held by it: it may wait for more than its round */
-    bool behind;    /* it sees what this node's clients sent before it without waiting for an answer */
+    size_t bytes; /* held by it: it may wait for more than its round */
+    bool behind; /* it sees what this node's clients sent before it without waiting for an answer */
     unsigned tries; /* times it met a damaged message */
     uint64_t block; /* that must be read first; 0: any */
     uint8_t block_tries;

@@ -68,8 +68,8 @@ struct js_ahead {
     uint64_t epoch;               /* what the counts below belong to */
     uint64_t proposed, published; /* publishes proposed; stream.published when that was 0 */
     stream_seq last;              /* of what is proposed, if all of it is stored */
-    uint64_t seen;    /* publishes so far; `last` goes back when they weren't stored */
-    uint64_t settled; /* of these, when all that was proposed was applied */
+    uint64_t seen;                /* publishes so far; `last` goes back when they weren't stored */
+    uint64_t settled;             /* of these, when all that was proposed was applied */
 };
 /* The sequences that a consumer may get in the round of their publishes. */
 struct js_ahead_seqs {
@@ -97,7 +97,7 @@ struct js_stream {
     struct text ack_head;  /* {"stream":"S","seq": of its PubAcks */
     struct list consumers; /* js_consumer.in_stream */
     struct map locals;     /* struct consumer of this node's clients, by name */
-    bool awaits_room; /* one of them may get no more: too much that it got is unacked */
+    bool awaits_room;      /* one of them may get no more: too much that it got is unacked */
     struct list atomics;   /* struct atomic: batches that wait for their commit */
     size_t atomic_count;
     struct list fasts; /* struct fast: batches that are stored as they come */
@@ -105,13 +105,13 @@ struct js_stream {
     struct js_ahead ahead;
     struct wheel_entry schedule; /* as leader: the next of its message schedules */
     bool firing;                 /* those due are proposed */
-    struct list_node copies; /* in engine.copying: it has a mirror or sources */
-    bool copied;             /* another one mirrors it, or has it as a source */
-    bool copying;      /* a copy into it is in flight */
-    bool copy_blocked; /* the last one was refused */
-    size_t copy_at;    /* whose turn among its sources */
-    struct copy_from *origins; /* one per mirror or source, as of copy_refresh */
-    struct list_node way;      /* while copy_refresh follows sources */
+    struct list_node copies;     /* in engine.copying: it has a mirror or sources */
+    bool copied;                 /* another one mirrors it, or has it as a source */
+    bool copying;                /* a copy into it is in flight */
+    bool copy_blocked;           /* the last one was refused */
+    size_t copy_at;              /* whose turn among its sources */
+    struct copy_from *origins;   /* one per mirror or source, as of copy_refresh */
+    struct list_node way;        /* while copy_refresh follows sources */
 };
 
 /* A deliver command that isn't applied yet. */
@@ -154,17 +154,9 @@ struct js_pin {
     struct wheel_entry timer;
 };
 
-struct js_consumer {
-    struct engine *engine;
-    struct consumer *consumer; /* NULL: deleted */
-    struct js_stream *stream;
-    uint32_t refs;
-    struct list_node in_stream, dirty, in_acks;
-    struct text ack_head; /* $JS.ACK.<stream>.<consumer>. */
-    struct store_cursor cursor;
-    bool push;
-
-    /* who decides: the leader, or this node for a local consumer */
+/* The leader's role: choosing what a consumer gets next (deliver.c). For a local consumer its own
+ * node has this role. */
+struct js_leader_role {
     struct list waiting; /* struct pull_waiting, first to be served first */
     size_t waiting_count;
     unsigned turn; /* all who wait are served once before anybody is again */
@@ -179,37 +171,53 @@ struct js_consumer {
     unsigned again_flights; /* commands with redeliveries that aren't applied yet */
     bool scan;
     struct wheel_entry redeliver, pause, idle, pace;
-    struct js_pin pin;
-    struct mono active;           /* last time somebody was there (inactive_threshold) */
-    struct mono idle_since;       /* watchdog: 0: fine */
-    struct unreadable_held *held; /* committed deliveries that wait, see unreadable.c */
-    struct list_node round;       /* in engine.rounds: for a linearizable read */
-    unsigned rounds;              /* that were read since something is held */
-    struct mono unreadable_at;    /* when the log said so */
-    struct list_node cold;        /* in engine.cold_consumers */
-    bool unreadable;              /* its turn ended at a message that can't be read */
-    int64_t rate_budget;          /* bytes that rate_limit_bps allows now */
+    struct mono idle_since; /* watchdog: 0: fine */
+    int64_t rate_budget;    /* bytes that rate_limit_bps allows now */
     struct mono rate_at;
     int64_t replay_ns;           /* replay original: time of the last message picked, 0: none */
     struct mono replayed;        /* and when that was */
     uint32_t spread;             /* turns that members of its group had */
     struct js_ahead_seqs *ahead; /* NULL: not in this entry */
-    uint64_t ahead_taken;  /* of js_ahead.seen: all since it settled, up to here, is picked */
-    uint64_t ahead_missed; /* some of what was proposed up to here, or since, wasn't picked */
-    struct mono ahead_pause; /* a guess was wrong: not before this time */
+    uint64_t ahead_taken;        /* of js_ahead.seen: all since it settled, up to here, is picked */
+    uint64_t ahead_missed;       /* some of what was proposed up to here, or since, wasn't picked */
+    struct mono ahead_pause;     /* a guess was wrong: not before this time */
+};
 
-    /* this node's clients */
+/* The role of the client's node: holding requests, sending messages (deliver_send.c), taking acks.
+ */
+struct js_client_role {
     struct list pulls, pulls_over; /* struct pull_request: those that wait; those that don't */
     size_t pull_count, over_count;
-    bool untold; /* a new leader hasn't heard of them */
+    bool untold;                 /* a new leader hasn't heard of them */
     uint64_t naks, naks_applied; /* for redelivery at once; in this order */
     struct js_acks acks;
     struct router_watch watch; /* push: deliver subject */
     char *watch_subject;
-    bool bound; /* somebody listens, anywhere */
     struct wheel_entry heartbeat;
     struct mono sent_at;
+    struct unreadable_held *held; /* committed deliveries that wait, see unreadable.c */
+    struct list_node round;       /* in engine.rounds: for a linearizable read */
+    unsigned rounds;              /* that were read since something is held */
+};
+
+struct js_consumer {
+    struct engine *engine;
+    struct consumer *consumer; /* NULL: deleted */
+    struct js_stream *stream;
+    uint32_t refs;
+    struct list_node in_stream, dirty, in_acks;
+    struct text ack_head; /* $JS.ACK.<stream>.<consumer>. */
+    struct store_cursor cursor;
+    bool push;
+    struct js_pin pin;
+    struct mono active;        /* last time somebody was there (inactive_threshold) */
+    struct mono unreadable_at; /* when the log said so */
+    struct list_node cold;     /* in engine.cold_consumers */
+    bool unreadable;           /* its turn ended at a message that can't be read */
     struct js_flow flow;
+    bool bound; /* somebody listens, anywhere */
+    struct js_leader_role leader;
+    struct js_client_role client;
 };
 
 struct engine {
@@ -234,7 +242,7 @@ struct engine {
     } refused; /* bystander.c */
     bool copy_due;
     bool copy_stale; /* streams came, changed or went: who copies from whom, and copiers, are old */
-    bool disk_full; /* nothing that adds messages is proposed */
+    bool disk_full;  /* nothing that adds messages is proposed */
     struct list copying;
     size_t copiers; /* of these */
     bool retrying;  /* a held message is being published again */
@@ -242,31 +250,31 @@ struct engine {
     size_t away;            /* peers that can't be reached */
     struct mono away_since; /* when the newest of them went */
     struct mono back_since; /* when one came back last */
-    uint64_t epoch; /* counts leaderships: flights of another one don't count any more */
+    uint64_t epoch;         /* counts leaderships: flights of another one don't count any more */
     struct mono leads_since;
-    int64_t led_since_ns; /* wall time since when the leader is known as such */
+    int64_t led_since_ns;    /* wall time since when the leader is known as such */
     int64_t clock_offset_ns; /* entry time minus our monotonic clock, as of the last entry */
     int64_t clock_seen_ns;
     uint64_t pull_last, boots;
-    struct map pulls;    /* this node's pull requests by id */
-    struct map waitings; /* leader: by node and id */
+    struct map pulls;      /* this node's pull requests by id */
+    struct map waitings;   /* leader: by node and id */
     uint64_t waiting_last; /* serial */
-    struct list nodes;   /* struct engine_node: boots of peers */
-    struct list ordered; /* struct ordered: ordered consumers of peers */
-    bool ordered_changed; /* ours; or a peer came up: it hasn't heard of them */
+    struct list nodes;     /* struct engine_node: boots of peers */
+    struct list ordered;   /* struct ordered: ordered consumers of peers */
+    bool ordered_changed;  /* ours; or a peer came up: it hasn't heard of them */
     struct list publish_pool;
     size_t publish_pool_count;
     struct js_atomics atomics;
-    uint64_t fast_bytes;   /* of messages that fast batches haven't stored yet */
-    struct list reads; /* struct js_read gathered this turn */
-    struct list rounds;   /* struct js_consumer whose deliveries wait for the next round */
-    struct mono read_at;  /* what was acknowledged before is in this node's state */
-    struct list readers;  /* struct js_account with reads whose round is over */
-    bool more_reads;      /* their turn has come */
-    bool counted;         /* a part of what some local consumer waits for, in this turn */
-    uint64_t worked;      /* bytes sent by engine_send, or as much work: a turn has its share */
-    struct list calls; /* struct api_call in flight */
-    struct list asks;  /* questions to peers in flight */
+    uint64_t fast_bytes; /* of messages that fast batches haven't stored yet */
+    struct list reads;   /* struct js_read gathered this turn */
+    struct list rounds;  /* struct js_consumer whose deliveries wait for the next round */
+    struct mono read_at; /* what was acknowledged before is in this node's state */
+    struct list readers; /* struct js_account with reads whose round is over */
+    bool more_reads;     /* their turn has come */
+    bool counted;        /* a part of what some local consumer waits for, in this turn */
+    uint64_t worked;     /* bytes sent by engine_send, or as much work: a turn has its share */
+    struct list calls;   /* struct api_call in flight */
+    struct list asks;    /* questions to peers in flight */
     uint64_t ask_last;
     struct list read_batches;
     struct list cold_reads, cold_consumers; /* whose block is being read */

@@ -109,7 +109,7 @@ void engine_consumer_release(struct js_consumer *jc)
 {
     if (--jc->refs != 0) return;
     free((void *)(uintptr_t)jc->ack_head.at);
-    free(jc->again);
+    free(jc->leader.again);
     engine_stream_release(jc->stream);
     free(jc);
 }

@@ -98,7 +98,7 @@ static void ack_propose(struct js_consumer *jc,
     struct engine *e = jc->engine;
     struct command_ack c = *what;
     bool at_once = c.kind == ACK_NAK && c.delay_ns == 0;
-    jc->naks += at_once;
+    jc->client.naks += at_once;
     c.stream = jc->consumer->stream->id;
     c.consumer = jc->consumer->id;
     entry_put_ack(propose_open(e->o.group, 64 + c.reason.bytes + 10 * (size_t)c.seq_count), &c,
@@ -129,7 +129,7 @@ static size_t seqs_order(stream_seq *seqs, size_t count)
 
 void ack_flush(struct js_consumer *jc)
 {
-    struct js_acks *a = &jc->acks;
+    struct js_acks *a = &jc->client.acks;
     if (jc->consumer == NULL || a->count == 0) return;
     bool all = ack_policy_all(jc->consumer->config.ack_policy);
     size_t count = seqs_order(a->seqs, a->count);
@@ -149,15 +149,15 @@ void ack_flush(struct js_consumer *jc)
 
 void ack_free(struct js_consumer *jc)
 {
-    replies_end(jc->engine, &jc->acks.replies, false);
-    free(jc->acks.seqs);
-    jc->acks.seqs = NULL;
-    jc->acks.count = jc->acks.max = 0;
+    replies_end(jc->engine, &jc->client.acks.replies, false);
+    free(jc->client.acks.seqs);
+    jc->client.acks.seqs = NULL;
+    jc->client.acks.count = jc->client.acks.max = 0;
 }
 
 static void ack_gather(struct js_consumer *jc, stream_seq seq, const struct message *m, bool reply)
 {
-    struct js_acks *a = &jc->acks;
+    struct js_acks *a = &jc->client.acks;
     if (a->count == a->max) {
         a->max = a->max == 0 ? 64 : a->max * 2;
         a->seqs = check_realloc(a->seqs, a->max * sizeof *a->seqs);

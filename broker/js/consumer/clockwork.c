@@ -102,7 +102,8 @@ static bool idle_used(const struct js_consumer *jc)
 {
     if (consumer_counting(jc->consumer) && !jc->unreadable) return true; /* nobody can yet */
     if (jc->push) return jc->bound || push_bound(jc);
-    return jc->waiting_count != 0 || !list_empty(&jc->pulls) || !list_empty(&jc->pulls_over);
+    return jc->leader.waiting_count != 0 || !list_empty(&jc->client.pulls) ||
+           !list_empty(&jc->client.pulls_over);
 }
 
 void clockwork_idle_arm(struct js_consumer *jc)
@@ -110,17 +111,17 @@ void clockwork_idle_arm(struct js_consumer *jc)
     struct engine *e = jc->engine;
     int64_t threshold = jc->consumer == NULL ? 0 : idle_threshold(jc);
     if (threshold == 0 || !engine_decides(jc)) {
-        wheel_stop(e->wheel, &jc->idle);
+        wheel_stop(e->wheel, &jc->leader.idle);
         return;
     }
     uint64_t since = jc->active.ns;
     if (!jc->consumer->local && since < e->leads_since.ns) since = e->leads_since.ns;
-    wheel_start(e->wheel, &jc->idle, (struct mono){idle_deadline(since, threshold)});
+    wheel_start(e->wheel, &jc->leader.idle, (struct mono){idle_deadline(since, threshold)});
 }
 
 void clockwork_idle(struct wheel_entry *w)
 {
-    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, idle);
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.idle);
     struct engine *e = jc->engine;
     struct consumer *c = jc->consumer;
     if (idle_used(jc)) jc->active = env_mono(e->o.env);

@@ -34,17 +34,17 @@ struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
     jc->push = c->config.deliver_subject.bytes != 0;
     jc->ack_head = consumer_ack_head(js, c);
     jc->active = env_mono(e->o.env);
-    jc->ahead_missed = js->ahead.seen;
-    list_init(&jc->waiting);
-    list_init(&jc->flights);
-    list_init(&jc->pulls);
-    list_init(&jc->pulls_over);
-    list_init(&jc->acks.replies);
+    jc->leader.ahead_missed = js->ahead.seen;
+    list_init(&jc->leader.waiting);
+    list_init(&jc->leader.flights);
+    list_init(&jc->client.pulls);
+    list_init(&jc->client.pulls_over);
+    list_init(&jc->client.acks.replies);
     jc->cursor.patient = true;
-    jc->redeliver.cb = redeliver_timer;
-    jc->pause.cb = deliver_timer;
-    jc->pace.cb = deliver_pace_timer;
-    jc->idle.cb = clockwork_idle;
+    jc->leader.redeliver.cb = redeliver_timer;
+    jc->leader.pause.cb = deliver_timer;
+    jc->leader.pace.cb = deliver_pace_timer;
+    jc->leader.idle.cb = clockwork_idle;
     jc->pin.timer.cb = pin_timer;
     list_push_back(&js->consumers, &jc->in_stream);
     c->engine = jc;
@@ -62,10 +62,10 @@ void engine_consumer_changed(struct js_consumer *jc)
     jc->push = c->config.deliver_subject.bytes != 0;
     if (jc->push) push_open(jc);
     /* What is picked may not be what it wants now: picks begin anew when those are back. */
-    if (jc->flight_count == 0)
-        jc->position = 0;
+    if (jc->leader.flight_count == 0)
+        jc->leader.position = 0;
     else
-        jc->refused = true;
+        jc->leader.refused = true;
     redeliver_reset(jc);
     jc->active = env_mono(jc->engine->o.env); /* a threshold that is new begins now */
     clockwork_idle_arm(jc);
@@ -82,8 +82,8 @@ void engine_consumer_end(struct js_consumer *jc)
     deliver_reset(jc);
     ack_free(jc);
     unreadable_end(jc);
-    struct wheel_entry *timers[] = {&jc->redeliver, &jc->pause, &jc->idle, &jc->pace,
-                                    &jc->pin.timer};
+    struct wheel_entry *timers[] = {&jc->leader.redeliver, &jc->leader.pause, &jc->leader.idle,
+                                    &jc->leader.pace, &jc->pin.timer};
     for (size_t i = 0; i < ARRAY_COUNT(timers); i++)
         wheel_stop(e->wheel, timers[i]);
     store_cursor_close(&jc->cursor);

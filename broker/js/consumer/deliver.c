@@ -1,11 +1,11 @@
-/* deliver.c - from 'something changed' to a message on its way.
+/* deliver.c - the leader's role: picks a consumer's next messages and proposes their delivery.
  *
  * Happy path of a replicated consumer, on the leader: deliver_turn finds a target (a waiting pull
  * request, or a node with interest), picks redeliveries that are due and then the next matching
  * messages, and proposes one COMMAND_DELIVER. Several may be in flight; each states what delivered
  * will be when it is applied, so that nothing is picked twice and a command of a former leader is
  * refused. When it is applied, on every node, the target reads the messages from its own store and
- * publishes them (deliver_applied).
+ * publishes them (deliver_send.c).
  *
  * Refused: nothing more is picked until all in flight are back, then picking starts at what was
  * applied. Nobody there any more: the messages come back after a short delay, so that somebody else
@@ -23,6 +23,7 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/deliver_ahead.h"
+#include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
@@ -32,8 +33,6 @@
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/state/level.h"
-
-#define DELIVER_DIGITS 16 /* that a reply subject may have more than were weighed */
 
 /* ---- what there is ---- */
 
@@ -50,7 +49,7 @@ uint64_t deliver_room(const struct js_consumer *jc)
     const struct consumer *c = jc->consumer;
     if (c->config.ack_policy == ACK_POLICY_NONE || c->config.max_ack_pending <= 0)
         return UINT64_MAX;
-    uint64_t taken = c->pending_count + jc->fresh_in_flight;
+    uint64_t taken = c->pending_count + jc->leader.fresh_in_flight;
     uint64_t max = (uint64_t)c->config.max_ack_pending;
     return taken >= max ? 0 : max - taken;
 }
@@ -58,276 +57,32 @@ uint64_t deliver_room(const struct js_consumer *jc)
 uint64_t deliver_available(const struct js_consumer *jc)
 {
     const struct consumer *c = jc->consumer;
-    if (consumer_counting(c) || c->num_pending <= jc->fresh_in_flight) return 0;
-    uint64_t n = c->num_pending - jc->fresh_in_flight, room = deliver_room(jc);
+    if (consumer_counting(c) || c->num_pending <= jc->leader.fresh_in_flight) return 0;
+    uint64_t n = c->num_pending - jc->leader.fresh_in_flight, room = deliver_room(jc);
     return n < room ? n : room;
 }
 
 bool deliver_again(const struct js_consumer *jc)
 {
-    return jc->again_at < jc->again_count;
-}
-
-static int deliver_read(struct js_consumer *jc, stream_seq seq, struct store_msg *m)
-{
-    return store_get(jc->consumer->stream->store, seq, &jc->cursor, m);
+    return jc->leader.again_at < jc->leader.again_count;
 }
 
 /* The next new message. Not 0: nothing to be had in this turn. */
 static int deliver_next(struct js_consumer *jc, struct store_msg *m)
 {
     stream_seq scanned = 0;
-    int rc = consumer_next(jc->consumer, jc->position, &jc->cursor, &scanned, m);
+    int rc = consumer_next(jc->consumer, jc->leader.position, &jc->cursor, &scanned, m);
     if (rc == E_AGAIN) {
-        jc->position = scanned;
+        jc->leader.position = scanned;
         engine_consumer_later(jc);
     } else if (rc != 0 && rc != E_NOTFOUND) {
-        if (rc == E_BUSY && scanned > jc->position) {
-            jc->position = scanned;
+        if (rc == E_BUSY && scanned > jc->leader.position) {
+            jc->leader.position = scanned;
             jc->cursor.tries = 1; /* it went on: not in vain */
         }
         unreadable_consumer(jc);
     }
     return rc;
-}
-
-/* ---- on its way to the client ---- */
-
-static size_t put_number(char *to, uint64_t v)
-{
-    to[0] = '.';
-    return 1 + duration_put_u64(to + 1, v);
-}
-
-/* $JS.ACK.<stream>.<consumer>.<deliveries>.<sseq>.<cseq>.<ts>.<pending> */
-static struct text deliver_reply(const struct js_consumer *jc,
-                                 const struct store_msg *m,
-                                 const struct state_item *it,
-                                 char *room)
-{
-    size_t n = jc->ack_head.bytes;
-    memcpy(room, jc->ack_head.at, n);
-    n += duration_put_u64(room + n, it->deliveries);
-    n += put_number(room + n, m->seq);
-    n += put_number(room + n, it->cseq);
-    n += put_number(room + n, (uint64_t)m->time_ns);
-    n += put_number(room + n, it->pending);
-    return (struct text){.at = room, .bytes = n};
-}
-
-#define PIN_LINE TEXT("Nats-Pin-Id: ")
-
-/* Headers as stored and who is pinned; headers only: Nats-Msg-Size in the place of the payload. */
-static size_t deliver_more_headers(struct engine *e, struct message *m, bool bare, struct text pin)
-{
-    size_t body = m->body.bytes, head = m->header.bytes >= 2 ? m->header.bytes - 2 : 0;
-    struct writer w;
-    char digits[20];
-    writer_init(&w, m->header.bytes + 64);
-    if (head == 0) {
-        writer_put(&w, "NATS/1.0\r\n", 10);
-    } else {
-        writer_put(&w, m->header.at, head);
-    }
-    if (pin.bytes != 0) {
-        writer_put(&w, PIN_LINE.at, PIN_LINE.bytes);
-        writer_put(&w, pin.at, pin.bytes);
-        writer_put(&w, "\r\n", 2);
-    }
-    if (bare) {
-        writer_put(&w, "Nats-Msg-Size: ", 15);
-        writer_put(&w, digits, duration_put_u64(digits, body));
-        writer_put(&w, "\r\n", 2);
-        m->body = (struct text){0};
-    }
-    writer_put(&w, "\r\n", 2);
-    m->header = writer_all(&w);
-    m->owner = (struct slice){0};
-    size_t delivered = router_publish(e->o.router, m);
-    writer_free(&w);
-    return delivered;
-}
-
-static size_t deliver_pin_bytes(const struct store_msg *m)
-{
-    return PIN_LINE.bytes + JS_PIN_BYTES + 2 + (m->header.bytes == 0 ? 12 : 0);
-}
-
-/* Empty unless the consumer pins clients. */
-static struct text
-deliver_pin(const struct js_consumer *jc, const struct pull_request *p, char *room)
-{
-    return pin_used(jc) ? pull_pin(p, room) : (struct text){0};
-}
-
-/* True: somebody got it. *bytes: as pull requests and flow control count. */
-static bool deliver_send(struct js_consumer *jc,
-                         const struct store_msg *m,
-                         const struct state_item *it,
-                         struct account *a,
-                         struct text to,
-                         struct text pin,
-                         int64_t *bytes)
-{
-    struct engine *e = jc->engine;
-    char reply[2 * LIMIT_NAME_BYTES + 160];
-    struct message out = {.account = a,
-                          .subject = m->subject,
-                          .reply = deliver_reply(jc, m, it, reply),
-                          .header = m->header,
-                          .body = m->body,
-                          .deliver = to};
-    *bytes = (int64_t)(out.subject.bytes + out.reply.bytes + out.header.bytes + out.body.bytes);
-    jc->sent_at = env_mono(e->o.env);
-    bool bare = jc->consumer->config.headers_only;
-    if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
-    if (bare || pin.bytes != 0) return deliver_more_headers(e, &out, bare, pin) != 0;
-    return router_publish(e->o.router, &out) != 0;
-}
-
-/* As a request's budget counts. */
-static int64_t
-deliver_bytes(const struct js_consumer *jc, const struct store_msg *m, const struct state_item *it)
-{
-    char reply[2 * LIMIT_NAME_BYTES + 160];
-    size_t body = jc->consumer->config.headers_only ? 0 : m->body.bytes;
-    return (int64_t)(m->subject.bytes + deliver_reply(jc, m, it, reply).bytes + m->header.bytes +
-                     body + (pin_used(jc) ? deliver_pin_bytes(m) : 0));
-}
-
-/* ---- applied ---- */
-
-/* What had to wait for its message may be acked by now, or somebody else's: E_NOTFOUND. */
-static int deliver_item(struct js_consumer *jc, const struct state_item *it, struct store_msg *m)
-{
-    struct consumer *c = jc->consumer;
-    if (jc->held != NULL && c->config.ack_policy != ACK_POLICY_NONE) {
-        const struct consumer_pending *p = consumer_find(c, it->sseq);
-        if (p == NULL || p->cseq != it->cseq) return E_NOTFOUND;
-    }
-    return deliver_read(jc, it->sseq, m);
-}
-
-/* The client heard that its request is over, and may listen no more: what won't be sent again isn't
- * for it. */
-static bool deliver_too_late(const struct js_consumer *jc,
-                             const struct pull_request *p,
-                             const struct state_item *it)
-{
-    int64_t max = jc->consumer->config.max_deliver;
-    return pull_over(p) && max > 0 && it->deliveries >= (uint64_t)max &&
-           state_level(jc->engine->o.state) >= LEVEL_UNSENT;
-}
-
-/* The leader weighed another message where apply went on with what came next. And it knew some
- * numbers of the reply subject only about. */
-static bool deliver_too_big(const struct js_consumer *jc,
-                            const struct pull_request *p,
-                            const struct store_msg *m,
-                            const struct state_item *it)
-{
-    int64_t room = pull_room(p);
-    return room != INT64_MAX && deliver_bytes(jc, m, it) > room + DELIVER_DIGITS;
-}
-
-/* Returns how many of the items are dealt with: less than all when the next one can't be read. */
-static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delivery *d)
-{
-    struct pull_request *p = pull_find(jc->engine, d->request);
-    if (p == NULL) {
-        ack_undeliverable(jc, d->items, d->count);
-        engine_frames_pull_end(jc->engine, jc->consumer->id, d->request, false);
-        return d->count;
-    }
-    for (size_t i = 0; i < d->count; i++) {
-        struct account *a;
-        struct text to = pull_inbox(p, &a);
-        struct store_msg m;
-        int64_t bytes = 0;
-        char pin[JS_PIN_BYTES + 1];
-        if (to.bytes == 0 || deliver_too_late(jc, p, &d->items[i])) {
-            ack_undeliverable(jc, d->items + i, d->count - i);
-            return d->count;
-        }
-        /* Gone meanwhile, and out of pending too: the request goes on, pull_tick tells the leader.
-         */
-        int rc = deliver_item(jc, &d->items[i], &m);
-        if (rc == E_NOTFOUND) continue;
-        if (rc != 0) return i;
-        if (deliver_too_big(jc, p, &m, &d->items[i])) {
-            ack_undeliverable(jc, d->items + i, d->count - i);
-            pull_too_big(p);
-            return d->count;
-        }
-        if (!deliver_send(jc, &m, &d->items[i], a, to, deliver_pin(jc, p, pin), &bytes))
-            ack_undeliverable(jc, d->items + i, 1);
-        pull_sent(p, bytes, &d->items[i]);
-        p = pull_find(jc->engine, d->request);
-        if (p == NULL && i + 1 < d->count) {
-            ack_undeliverable(jc, d->items + i + 1, d->count - i - 1);
-            return d->count;
-        }
-    }
-    return d->count;
-}
-
-static size_t deliver_out_push(struct js_consumer *jc, const struct state_delivery *d)
-{
-    struct consumer *c = jc->consumer;
-    for (size_t i = 0; i < d->count; i++) {
-        struct store_msg m;
-        int64_t bytes = 0;
-        int rc = deliver_item(jc, &d->items[i], &m);
-        if (rc == E_NOTFOUND) continue;
-        if (rc != 0) return i;
-        if (!deliver_send(jc, &m, &d->items[i], jc->stream->account, c->config.deliver_subject,
-                          (struct text){0}, &bytes)) {
-            ack_undeliverable(jc, d->items + i, d->count - i);
-            break;
-        }
-        push_sent(jc, bytes, &d->items[i]);
-    }
-    push_sent_all(jc);
-    return d->count;
-}
-
-size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d)
-{
-    return jc->push ? deliver_out_push(jc, d) : deliver_out_pull(jc, d);
-}
-
-/* Requests carry the target's incarnation: what a log replays after a restart was sent before it.
- */
-static bool deliver_ours(const struct js_consumer *jc, const struct state_delivery *d)
-{
-    const struct engine *e = jc->engine;
-    return d->target == e->o.self &&
-           (jc->push ? d->request : d->request >> PULL_ID_BITS) == e->boots;
-}
-
-bool deliver_current(const struct js_consumer *jc)
-{
-    const struct consumer_config *c = &jc->consumer->config;
-    if (c->ack_policy == ACK_POLICY_NONE || c->ack_policy == ACK_POLICY_FLOW) return true;
-    uint64_t since = env_mono(jc->engine->o.env).ns - jc->engine->read_at.ns;
-    return since < (uint64_t)c->ack_wait_ns / 2;
-}
-
-void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
-{
-    struct engine *e = jc->engine;
-    if (e->leads) redeliver_delivered(jc, d->items, d->count);
-    if (!deliver_ours(jc, d)) return;
-    jc->active = env_mono(e->o.env);
-    /* Without acks, apply takes it out of such a stream right behind this: now or never. */
-    const struct consumer *c = jc->consumer;
-    jc->cursor.patient = c->config.ack_policy != ACK_POLICY_NONE ||
-                         c->stream->config.retention == RETENTION_LIMITS;
-    size_t out = jc->held == NULL && deliver_current(jc) ? deliver_out(jc, d) : 0;
-    jc->cursor.patient = true;
-    if (out < d->count && !unreadable_hold(jc, d, out))
-        ack_undeliverable(jc, d->items + out, d->count - out);
-    if (jc->consumer->num_pending == 0) store_cursor_close(&jc->cursor);
 }
 
 /* ---- picking ---- */
@@ -357,7 +112,7 @@ bool deliver_target(struct js_consumer *jc, uint64_t available, struct deliver_s
 static uint64_t deliver_cseq(const struct js_consumer *jc)
 {
     uint64_t cseq = jc->consumer->delivered.cseq + 1;
-    LIST_FOREACH (n, &jc->flights) {
+    LIST_FOREACH (n, &jc->leader.flights) {
         const struct js_flight *f = CONTAINER_OF(n, struct js_flight, node);
         cseq += f->fresh + f->again;
     }
@@ -389,8 +144,9 @@ static bool
 deliver_pick_again(struct js_consumer *jc, struct deliver_slot *slot, struct deliver_picks *p)
 {
     struct consumer *c = jc->consumer;
-    for (; jc->again_at < jc->again_count && p->again_count < slot->count; jc->again_at++) {
-        stream_seq seq = jc->again[jc->again_at];
+    for (; jc->leader.again_at < jc->leader.again_count && p->again_count < slot->count;
+         jc->leader.again_at++) {
+        stream_seq seq = jc->leader.again[jc->leader.again_at];
         struct store_msg m;
         if (consumer_find(c, seq) == NULL) continue;
         if (slot->bytes_max != INT64_MAX) {
@@ -415,14 +171,14 @@ static bool deliver_replay(struct js_consumer *jc, const struct store_msg *m)
     if (jc->consumer->config.replay_policy != REPLAY_ORIGINAL) return true;
     struct engine *e = jc->engine;
     struct mono now = env_mono(e->o.env);
-    int64_t gap = jc->replay_ns == 0 ? 0 : m->time_ns - jc->replay_ns;
-    uint64_t due = jc->replayed.ns + (uint64_t)(gap > 0 ? gap : 0);
+    int64_t gap = jc->leader.replay_ns == 0 ? 0 : m->time_ns - jc->leader.replay_ns;
+    uint64_t due = jc->leader.replayed.ns + (uint64_t)(gap > 0 ? gap : 0);
     if (due > now.ns) {
-        wheel_start(e->wheel, &jc->pace, (struct mono){due});
+        wheel_start(e->wheel, &jc->leader.pace, (struct mono){due});
         return false;
     }
-    jc->replay_ns = m->time_ns;
-    jc->replayed = now;
+    jc->leader.replay_ns = m->time_ns;
+    jc->leader.replayed = now;
     return true;
 }
 
@@ -436,7 +192,7 @@ static void deliver_pick_fresh(struct js_consumer *jc,
         if (deliver_next(jc, &m) != 0) return;
         if (!deliver_fits(jc, slot, &m) || !deliver_replay(jc, &m)) return;
         p->fresh[p->fresh_count++] = m.seq;
-        jc->position = m.seq;
+        jc->leader.position = m.seq;
         available--;
     }
 }
@@ -448,8 +204,8 @@ static void deliver_pick_fresh(struct js_consumer *jc,
 static bool deliver_late(const struct js_consumer *jc, const struct js_flight *f, uint64_t count)
 {
     if (state_level(jc->engine->o.state) < LEVEL_DELIVER_NEXT) return false;
-    return count == 0 ||
-           (jc->late && f->fresh < JS_DELIVER_WINDOW && jc->consumer->delivered.sseq != f->last);
+    return count == 0 || (jc->leader.late && f->fresh < JS_DELIVER_WINDOW &&
+                          jc->consumer->delivered.sseq != f->last);
 }
 
 static void deliver_done(struct proposal *proposal, const void *result)
@@ -460,20 +216,20 @@ static void deliver_done(struct proposal *proposal, const void *result)
     struct engine *e = jc->engine;
     if (list_linked(&f->node)) { /* else forgotten by deliver_reset */
         list_remove(&f->node);
-        jc->flight_count--;
-        jc->fresh_in_flight -= f->fresh;
-        if (f->again != 0) jc->again_flights--;
+        jc->leader.flight_count--;
+        jc->leader.fresh_in_flight -= f->fresh;
+        if (f->again != 0) jc->leader.again_flights--;
         bool refused = r->error != JS_OK;
-        jc->late = !refused && deliver_late(jc, f, r->count);
+        jc->leader.late = !refused && deliver_late(jc, f, r->count);
         pull_queue_result(e, f, refused ? 0 : r->count);
         if (refused) {
-            jc->refused = true;
+            jc->leader.refused = true;
             if (f->ahead) deliver_ahead_wrong(jc);
-            if (f->again != 0) jc->scan = true;
+            if (f->again != 0) jc->leader.scan = true;
         }
-        if (jc->flight_count == 0 && jc->refused) {
-            jc->refused = false;
-            jc->position = 0;
+        if (jc->leader.flight_count == 0 && jc->leader.refused) {
+            jc->leader.refused = false;
+            jc->leader.position = 0;
         }
         engine_consumer_dirty(jc);
     }
@@ -484,8 +240,8 @@ static void deliver_done(struct proposal *proposal, const void *result)
 
 static stream_seq deliver_expected(const struct js_consumer *jc)
 {
-    if (list_empty(&jc->flights)) return jc->consumer->delivered.sseq;
-    return CONTAINER_OF(jc->flights.head.prev, struct js_flight, node)->last;
+    if (list_empty(&jc->leader.flights)) return jc->consumer->delivered.sseq;
+    return CONTAINER_OF(jc->leader.flights.head.prev, struct js_flight, node)->last;
 }
 
 void deliver_propose(struct js_consumer *jc,
@@ -516,17 +272,17 @@ void deliver_propose(struct js_consumer *jc,
     f->ahead = p->ahead;
     f->bytes = slot->bytes;
     f->last = p->fresh_count != 0 ? p->fresh[p->fresh_count - 1] : expected;
-    list_push_back(&jc->flights, &f->node);
-    jc->flight_count++;
-    jc->fresh_in_flight += f->fresh;
-    if (f->again != 0) jc->again_flights++;
+    list_push_back(&jc->leader.flights, &f->node);
+    jc->leader.flight_count++;
+    jc->leader.fresh_in_flight += f->fresh;
+    if (f->again != 0) jc->leader.again_flights++;
     engine_hold(e);
     size_t bytes = 96 + 10 * (size_t)(p->fresh_count + p->again_count);
     entry_put_deliver(propose_open(e->o.group, bytes), &d, p->fresh, p->again);
     propose_close(e->o.group, &f->proposal);
     if (slot->waiting != NULL)
         pull_queue_picked(slot->waiting, p->fresh_count + p->again_count, slot->bytes);
-    if (jc->push) jc->rate_budget -= slot->bytes;
+    if (jc->push) jc->leader.rate_budget -= slot->bytes;
 }
 
 /* One target's messages. False: there is nothing more to do now. */
@@ -534,15 +290,15 @@ static bool deliver_step(struct js_consumer *jc)
 {
     struct deliver_slot slot;
     struct deliver_picks p;
-    uint64_t fresh = deliver_available(jc), again = jc->again_count - jc->again_at;
+    uint64_t fresh = deliver_available(jc), again = jc->leader.again_count - jc->leader.again_at;
     if (deliver_room(jc) == 0) jc->stream->awaits_room = true;
     if (fresh + again == 0 || !deliver_target(jc, fresh + again, &slot)) return false;
     if (jc->push) slot.bytes_max = push_room(jc, slot.bytes_max);
     p.fresh_count = p.again_count = 0;
     p.ahead = false;
     /* What comes next may be too big for the request. Without acks it were lost then. */
-    p.next = jc->late && (slot.waiting == NULL || !slot.waiting->bytes_limited ||
-                          jc->consumer->config.ack_policy != ACK_POLICY_NONE);
+    p.next = jc->leader.late && (slot.waiting == NULL || !slot.waiting->bytes_limited ||
+                                 jc->consumer->config.ack_policy != ACK_POLICY_NONE);
     bool there = deliver_pick_again(jc, &slot, &p);
     if (there && !slot.too_big) deliver_pick_fresh(jc, &slot, &p, fresh);
     uint32_t count = p.fresh_count + p.again_count;
@@ -556,9 +312,9 @@ static bool deliver_step(struct js_consumer *jc)
 
 static void deliver_turn_leader(struct js_consumer *jc)
 {
-    if (jc->scan && jc->again_flights == 0) redeliver_scan(jc);
-    if (jc->refused || (jc->late && jc->flight_count != 0)) return;
-    while (jc->flight_count < JS_DELIVER_FLIGHTS && deliver_step(jc)) {
+    if (jc->leader.scan && jc->leader.again_flights == 0) redeliver_scan(jc);
+    if (jc->leader.refused || (jc->leader.late && jc->leader.flight_count != 0)) return;
+    while (jc->leader.flight_count < JS_DELIVER_FLIGHTS && deliver_step(jc)) {
     }
 }
 
@@ -582,7 +338,7 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
             return false;
         }
     }
-    jc->position = 0;
+    jc->leader.position = 0;
     struct state_item it = {.sseq = m.seq, .deliveries = 1};
     it.cseq = consumer_deliver(c, m.seq, engine_now(jc->engine));
     it.pending = c->num_pending;
@@ -597,7 +353,7 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
         pull_sent(p, bytes, &it);
     } else {
         push_sent(jc, bytes, &it);
-        jc->rate_budget -= bytes;
+        jc->leader.rate_budget -= bytes;
     }
     return true;
 }
@@ -643,14 +399,14 @@ void deliver_turn(struct js_consumer *jc)
     struct engine *e = jc->engine;
     engine_consumer_ref(jc);
     jc->unreadable = false;
-    if (jc->held != NULL) unreadable_release(jc);
+    if (jc->client.held != NULL) unreadable_release(jc);
     if (!engine_decides(jc)) {
         /* Another node's, or gone. */
     } else if (jc->consumer->local && consumer_counting(jc->consumer)) {
         deliver_count_local(jc);
     } else if (deliver_paused(jc)) {
         int64_t until = jc->consumer->config.pause_until_ns, now = env_wall_ns(e->o.env);
-        if (until > now) wheel_start_in(e->wheel, &jc->pause, (uint64_t)(until - now));
+        if (until > now) wheel_start_in(e->wheel, &jc->leader.pause, (uint64_t)(until - now));
     } else if (jc->consumer->local) {
         deliver_turn_local(jc);
     } else {
@@ -665,11 +421,11 @@ void deliver_turn(struct js_consumer *jc)
 
 void deliver_timer(struct wheel_entry *w)
 {
-    engine_consumer_dirty(CONTAINER_OF(w, struct js_consumer, pause));
+    engine_consumer_dirty(CONTAINER_OF(w, struct js_consumer, leader.pause));
 }
 void deliver_pace_timer(struct wheel_entry *w)
 {
-    engine_consumer_dirty(CONTAINER_OF(w, struct js_consumer, pace));
+    engine_consumer_dirty(CONTAINER_OF(w, struct js_consumer, leader.pace));
 }
 
 /* With tries it waits for a block, and has none. */
@@ -680,13 +436,13 @@ void deliver_tick(struct js_consumer *jc)
 
 void deliver_reset(struct js_consumer *jc)
 {
-    while (list_pop_front(&jc->flights) != NULL) {
+    while (list_pop_front(&jc->leader.flights) != NULL) {
     }
-    jc->flight_count = jc->again_flights = 0;
-    jc->fresh_in_flight = 0;
-    jc->refused = jc->late = false;
-    jc->position = 0;
-    jc->again_count = jc->again_at = 0;
+    jc->leader.flight_count = jc->leader.again_flights = 0;
+    jc->leader.fresh_in_flight = 0;
+    jc->leader.refused = jc->leader.late = false;
+    jc->leader.position = 0;
+    jc->leader.again_count = jc->leader.again_at = 0;
     deliver_ahead_reset(jc);
     pull_queue_clear(jc);
 }

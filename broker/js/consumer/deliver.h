@@ -28,14 +28,6 @@ uint64_t deliver_room(const struct js_consumer *jc);
 /* Picks as much as requests or interest, limits and what is in flight allow. For replicated
  * consumers only the leader picks, and proposes; a local consumer sends at once. */
 void deliver_turn(struct js_consumer *jc);
-/* A node that stood still, or was cut off, hears late of what it is to deliver: others may have got
- * it since, and acked it. So it must have read what the others know within half of ack_wait. */
-bool deliver_current(const struct js_consumer *jc);
-/* Sends what is committed to this node's clients. Returns how many items that settled: less than
- * all when the next message can't be read. */
-size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d);
-/* A deliver command was applied: the target sends. */
-void deliver_applied(struct js_consumer *jc, const struct state_delivery *d);
 /* Leadership changed or the consumer ends: what was picked and isn't applied is forgotten. */
 void deliver_reset(struct js_consumer *jc);
 /* Messages that could be sent now for the first time; limits and what is in flight taken off. */

@@ -37,24 +37,26 @@ static uint64_t ahead_open(struct js_stream *js)
 
 static bool ahead_awaited(const struct js_consumer *jc)
 {
-    return jc->push ? jc->bound : jc->waiting_count != 0;
+    return jc->push ? jc->bound : jc->leader.waiting_count != 0;
 }
 
 /* All that the consumer will have to get when what is proposed is applied is picked. */
 static bool ahead_complete(const struct js_consumer *jc)
 {
     uint64_t settled = jc->stream->ahead.settled;
-    if (jc->ahead_missed > settled) return false;
-    return jc->ahead_taken > settled || jc->consumer->num_pending == jc->fresh_in_flight;
+    if (jc->leader.ahead_missed > settled) return false;
+    return jc->leader.ahead_taken > settled ||
+           jc->consumer->num_pending == jc->leader.fresh_in_flight;
 }
 
 static bool ahead_takes(const struct js_consumer *jc)
 {
     const struct consumer *c = jc->consumer;
     if (!ahead_awaited(jc) || consumer_counting(c) || !ahead_complete(jc)) return false;
-    if (jc->refused || jc->flight_count >= JS_DELIVER_FLIGHTS || deliver_again(jc)) return false;
+    if (jc->leader.refused || jc->leader.flight_count >= JS_DELIVER_FLIGHTS || deliver_again(jc))
+        return false;
     if (c->last_per_subject != NULL || c->config.replay_policy == REPLAY_ORIGINAL) return false;
-    return jc->ahead_pause.ns <= env_mono(jc->engine->o.env).ns && !deliver_paused(jc);
+    return jc->leader.ahead_pause.ns <= env_mono(jc->engine->o.env).ns && !deliver_paused(jc);
 }
 
 static void ahead_take(struct js_consumer *jc)
@@ -65,24 +67,24 @@ static void ahead_take(struct js_consumer *jc)
     s->consumer = jc;
     s->count = 0;
     s->more = false;
-    jc->ahead = s;
+    jc->leader.ahead = s;
     list_push_back(&jc->stream->ahead.takers, &s->node);
 }
 
 void deliver_ahead_reset(struct js_consumer *jc)
 {
-    jc->ahead_taken = 0;
-    if (jc->ahead == NULL) return;
-    list_remove(&jc->ahead->node);
-    list_push_front(&jc->engine->ahead_pool, &jc->ahead->node);
-    jc->ahead = NULL;
+    jc->leader.ahead_taken = 0;
+    if (jc->leader.ahead == NULL) return;
+    list_remove(&jc->leader.ahead->node);
+    list_push_front(&jc->engine->ahead_pool, &jc->leader.ahead->node);
+    jc->leader.ahead = NULL;
 }
 
 void deliver_ahead_wrong(struct js_consumer *jc)
 {
     deliver_ahead_reset(jc);
-    jc->ahead_missed = jc->stream->ahead.seen;
-    jc->ahead_pause.ns = env_mono(jc->engine->o.env).ns + AHEAD_PAUSE_NS;
+    jc->leader.ahead_missed = jc->stream->ahead.seen;
+    jc->leader.ahead_pause.ns = env_mono(jc->engine->o.env).ns + AHEAD_PAUSE_NS;
 }
 
 void deliver_ahead_free(struct engine *e)
@@ -106,12 +108,12 @@ static void ahead_begin(struct js_stream *js)
 static void ahead_offer(struct js_consumer *jc, struct text subject, stream_seq seq)
 {
     const struct consumer *c = jc->consumer;
-    bool missed = jc->ahead == NULL && jc->ahead_missed > jc->stream->ahead.settled;
+    bool missed = jc->leader.ahead == NULL && jc->leader.ahead_missed > jc->stream->ahead.settled;
     if (c->local || missed || !consumer_matches(c, subject)) return;
-    if (jc->ahead == NULL && ahead_takes(jc)) ahead_take(jc);
-    struct js_ahead_seqs *s = jc->ahead;
+    if (jc->leader.ahead == NULL && ahead_takes(jc)) ahead_take(jc);
+    struct js_ahead_seqs *s = jc->leader.ahead;
     if (s == NULL)
-        jc->ahead_missed = jc->stream->ahead.seen;
+        jc->leader.ahead_missed = jc->stream->ahead.seen;
     else if (s->count == ARRAY_COUNT(s->at))
         s->more = true;
     else
@@ -201,25 +203,25 @@ static uint32_t ahead_propose(struct js_consumer *jc, const struct js_ahead_seqs
     p.fresh_count = (uint32_t)(slot.count < left ? slot.count : left);
     memcpy(p.fresh, s->at + at, p.fresh_count * sizeof *p.fresh);
     deliver_propose(jc, &slot, &p);
-    jc->position = p.fresh[p.fresh_count - 1];
+    jc->leader.position = p.fresh[p.fresh_count - 1];
     return p.fresh_count;
 }
 
 static void ahead_consumer(struct js_consumer *jc)
 {
-    struct js_ahead_seqs *s = jc->ahead;
+    struct js_ahead_seqs *s = jc->leader.ahead;
     uint32_t at = 0;
-    while (at < s->count && jc->flight_count < JS_DELIVER_FLIGHTS && !jc->refused) {
+    while (at < s->count && jc->leader.flight_count < JS_DELIVER_FLIGHTS && !jc->leader.refused) {
         uint32_t count = ahead_propose(jc, s, at);
         if (count == 0) break;
         at += count;
     }
-    bool all = at == s->count && !s->more && !jc->refused;
+    bool all = at == s->count && !s->more && !jc->leader.refused;
     deliver_ahead_reset(jc);
     if (all)
-        jc->ahead_taken = jc->stream->ahead.seen;
+        jc->leader.ahead_taken = jc->stream->ahead.seen;
     else
-        jc->ahead_missed = jc->stream->ahead.seen;
+        jc->leader.ahead_missed = jc->stream->ahead.seen;
 }
 
 void deliver_ahead_end(struct engine *e)

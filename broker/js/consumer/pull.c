@@ -15,14 +15,13 @@
 #include <string.h>
 
 #include "broker/core/subject.h"
-#include "broker/js/codec/duration.h"
 #include "broker/js/common/engine_read.h"
-#include "broker/js/common/js_json.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/pull_body.h"
 #include "broker/js/consumer/pull_queue.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish_headers.h"
@@ -30,6 +29,21 @@
 #define PULL_LINGER_NS (2 * NS_PER_S)
 #define PULL_LAST_NS (100 * NS_PER_MS) /* for what was picked before it expired */
 #define PULL_ABSENT_NS (10 * NS_PER_S) /* a client that reconnects comes back to its requests */
+
+enum pull_state {
+    PULL_STATE_WAITING,   /* The leader knows the request, or is about to be told. */
+    PULL_STATE_EXPIRING,  /* The leader was asked to end it after the messages already picked. */
+    PULL_STATE_ABSENT,    /* Its inbox has no subscriber; the client may come back. */
+    PULL_STATE_LINGERING, /* The client got its 408; late messages are still passed on. */
+};
+#define TO(state) (1U << PULL_STATE_##state)
+/* The legal transitions. A request can be freed in any state. */
+static const unsigned pull_transitions[] = {
+    [PULL_STATE_WAITING] = TO(EXPIRING) | TO(ABSENT) | TO(LINGERING),
+    [PULL_STATE_EXPIRING] = TO(LINGERING),
+    [PULL_STATE_ABSENT] = TO(WAITING) | TO(LINGERING),
+    [PULL_STATE_LINGERING] = 0,
+};
 
 struct pull_request {
     struct list_node in_consumer;
@@ -42,37 +56,15 @@ struct pull_request {
     uint64_t sent, tick_sent, heartbeat_ns;
     uint64_t behind; /* so many NAKs */
     struct mono sent_at;
-    bool bytes_limited, no_wait, has_expires, lingers, held;
-    bool expired;           /* who decides was told, and its status isn't here yet */
-    bool over;              /* it lingers or is absent: in pulls_over */
-    bool absent;            /* nobody on the inbox for now: who decides was told that it is gone */
-    enum pull_end held_end; /* a status that came before the last of its messages */
+    bool bytes_limited, no_wait, has_expires; /* as the client asked */
+    enum pull_state state;
+    enum pull_end held_end; /* A status that overtook the last messages; PULL_GONE if none. */
     uint64_t held_sent;
     int64_t min_pending, min_ack_pending, priority;
     char pin[JS_PIN_BYTES + 1]; /* given by the client */
     size_t inbox_bytes;
     char inbox[];
 };
-
-/* The body of a request. */
-struct pull_body {
-    int64_t batch, expires, max_bytes, idle_heartbeat, min_pending, min_ack_pending, priority;
-    bool no_wait;
-    struct text group, id;
-};
-static const struct json_in_field pull_fields[] = {
-    JS_FIELD(pull_body, batch, JSON_IN_I64),
-    JS_FIELD(pull_body, expires, JSON_IN_I64),
-    JS_FIELD(pull_body, max_bytes, JSON_IN_I64),
-    JS_FIELD(pull_body, idle_heartbeat, JSON_IN_I64),
-    JS_FIELD(pull_body, no_wait, JSON_IN_BOOL),
-    JS_FIELD(pull_body, group, JSON_IN_TEXT),
-    JS_FIELD(pull_body, id, JSON_IN_TEXT),
-    JS_FIELD(pull_body, min_pending, JSON_IN_I64),
-    JS_FIELD(pull_body, min_ack_pending, JSON_IN_I64),
-    JS_FIELD(pull_body, priority, JSON_IN_I64),
-};
-static const struct json_in_table pull_table = JS_TABLE(pull_body, pull_fields);
 
 static struct text pull_subject(const struct pull_request *p)
 {
@@ -105,19 +97,26 @@ struct pull_request *pull_find(struct engine *e, uint64_t id)
     return map_get_u64(&e->pulls, id);
 }
 
-static size_t *pull_counted(const struct pull_request *p)
+/* Returns whether the request is in pulls_over rather than pulls. */
+static bool pull_inactive(const struct pull_request *p)
 {
-    return p->over ? &p->consumer->over_count : &p->consumer->pull_count;
+    return p->state == PULL_STATE_ABSENT || p->state == PULL_STATE_LINGERING;
 }
 
-/* It lingers, or is absent; or it isn't any more. */
-static void pull_moved(struct pull_request *p)
+static size_t *pull_counted(const struct pull_request *p)
 {
-    struct js_consumer *jc = p->consumer;
+    struct js_client_role *role = &p->consumer->client;
+    return pull_inactive(p) ? &role->over_count : &role->pull_count;
+}
+
+static void pull_move(struct pull_request *p, enum pull_state next)
+{
+    struct js_client_role *role = &p->consumer->client;
+    CHECK((pull_transitions[p->state] & (1U << next)) != 0);
     list_remove(&p->in_consumer);
     --*pull_counted(p);
-    p->over = p->lingers || p->absent;
-    list_push_back(p->over ? &jc->pulls_over : &jc->pulls, &p->in_consumer);
+    p->state = next;
+    list_push_back(pull_inactive(p) ? &role->pulls_over : &role->pulls, &p->in_consumer);
     ++*pull_counted(p);
 }
 
@@ -155,7 +154,7 @@ static void pull_untell(struct pull_request *p)
 static void pull_tell(struct pull_request *p)
 {
     struct js_consumer *jc = p->consumer;
-    if (p->expired) return;
+    if (p->state != PULL_STATE_WAITING) return;
     struct pull_registration r = {.consumer = jc->consumer->id,
                                   .id = p->id,
                                   .batch = p->batch,
@@ -182,8 +181,8 @@ static bool pull_expire(struct pull_request *p)
 {
     struct js_consumer *jc = p->consumer;
     struct engine *e = jc->engine;
-    if (p->expired || p->absent || jc->consumer->local || e->leader == 0) return false;
-    p->expired = true;
+    if (p->state != PULL_STATE_WAITING || jc->consumer->local || e->leader == 0) return false;
+    pull_move(p, PULL_STATE_EXPIRING);
     wheel_start_in(e->wheel, &p->expiry, PULL_LAST_NS);
     if (decides_here(jc)) return pull_queue_expire(e, e->o.self, p->id);
     engine_frames_pull_end(e, jc->consumer->id, p->id, true);
@@ -194,14 +193,13 @@ static void pull_expired(struct wheel_entry *w)
 {
     struct pull_request *p = CONTAINER_OF(w, struct pull_request, expiry);
     struct engine *e = p->consumer->engine;
-    if (p->lingers) {
+    if (pull_over(p)) {
         pull_free(p);
         return;
     }
     if (pull_expire(p)) return;
-    if (!p->absent) pull_untell(p);
-    p->lingers = true;
-    pull_moved(p);
+    if (p->state != PULL_STATE_ABSENT) pull_untell(p);
+    pull_move(p, PULL_STATE_LINGERING);
     wheel_stop(e->wheel, &p->heartbeat);
     wheel_start_in(e->wheel, w, PULL_LINGER_NS);
     status_pending(p, "408 Request Timeout");
@@ -246,10 +244,11 @@ static void pull_absence(struct wheel_entry *w)
 static void pull_absent(struct pull_request *p)
 {
     struct engine *e = p->consumer->engine;
-    if (p->absent) return;
-    p->absent = true;
-    pull_moved(p);
-    if (!p->lingers) pull_untell(p);
+    /* An expiring or lingering request ends soon by its own timer. */
+    if (p->state == PULL_STATE_EXPIRING) pull_untell(p);
+    if (p->state != PULL_STATE_WAITING) return;
+    pull_move(p, PULL_STATE_ABSENT);
+    pull_untell(p);
     wheel_start_in(e->wheel, &p->absence, PULL_ABSENT_NS);
 }
 
@@ -258,85 +257,15 @@ static void pull_watched(struct router_watch *w)
     struct pull_request *p = CONTAINER_OF(w, struct pull_request, watch);
     if (!inbox_heard(p->consumer->engine, p->account, pull_subject(p))) {
         pull_absent(p);
-    } else if (p->absent) {
-        p->absent = p->held = false;
-        pull_moved(p);
+    } else if (p->state == PULL_STATE_ABSENT) {
+        p->held_end = PULL_GONE;
+        pull_move(p, PULL_STATE_WAITING);
         wheel_stop(p->consumer->engine->wheel, &p->absence);
-        if (!p->lingers) pull_tell(p);
+        pull_tell(p);
     }
 }
 
 /* ---- a request comes ---- */
-
-/* NULL: fine. Else the status that refuses it. */
-static const char *
-pull_refused(const struct consumer_config *c, const struct pull_body *b, char *room, size_t bytes)
-{
-    char duration[32] = "";
-    if (b->idle_heartbeat > 0 && b->idle_heartbeat > b->expires / 2)
-        return "400 Bad Request - heartbeat value too large";
-    if (c->max_batch > 0 && b->batch > c->max_batch) {
-        snprintf(room, bytes, "409 Exceeded MaxRequestBatch of %lld", (long long)c->max_batch);
-        return room;
-    }
-    if (c->max_expires_ns > 0 && b->expires > c->max_expires_ns) {
-        size_t n = duration_format(c->max_expires_ns, duration, sizeof duration);
-        snprintf(room, bytes, "409 Exceeded MaxRequestExpires of %.*s", (int)n, duration);
-        return room;
-    }
-    if (c->max_bytes > 0 && b->max_bytes > c->max_bytes) {
-        snprintf(room, bytes, "409 Exceeded MaxRequestMaxBytes of %lld", (long long)c->max_bytes);
-        return room;
-    }
-    return NULL;
-}
-
-/* Priority groups (9.3): what the consumer has must be asked for, and nothing else. */
-static const char *pull_group_refused(const struct consumer_config *c, const struct pull_body *b)
-{
-    int policy = c->priority_policy;
-    if (b->priority < 0 || b->priority > 9)
-        return "400 Bad Request - Priority must be between 0 and 9";
-    if (policy != PRIORITY_OVERFLOW && (b->min_pending > 0 || b->min_ack_pending > 0))
-        return "400 Bad Request - Not a Overflow Priority consumer";
-    if (policy != PRIORITY_PINNED && b->id.bytes != 0)
-        return "400 Bad Request - Not a Pinned Client Priority consumer";
-    if (policy == PRIORITY_NONE) return NULL;
-    if (b->group.bytes == 0) return "400 Bad Request - Priority Group missing";
-    for (size_t i = 0; i < c->priority_group_count; i++) {
-        if (!text_equal(c->priority_groups[i], b->group)) continue;
-        if (b->id.bytes != 0 && b->id.bytes != JS_PIN_BYTES) return "423 Nats-Pin-Id mismatch";
-        return NULL;
-    }
-    return "400 Bad Request - Invalid Priority Group";
-}
-
-static int
-pull_decode(struct arena *j, struct text body, struct pull_body *out, char *error, size_t room)
-{
-    struct json_in_result result = {0};
-    uint64_t number;
-    *out = (struct pull_body){.batch = 1};
-    while (body.bytes != 0 && (body.at[0] == ' ' || body.at[0] == '\t')) {
-        body.at++;
-        body.bytes--;
-    }
-    if (body.bytes == 0) return 0;
-    if (body.at[0] != '{') {
-        if (!duration_digits(body, &number) || number > INT64_MAX) {
-            snprintf(error, room, "400 Bad Request - invalid batch");
-            return -1;
-        }
-        out->batch = number == 0 ? 1 : (int64_t)number;
-        return 0;
-    }
-    if (json_in_decode(j, body, &pull_table, out, &result) != 0) {
-        snprintf(error, room, "400 Bad Request - %.200s", result.error);
-        return -1;
-    }
-    if (out->batch <= 0) out->batch = 1;
-    return 0;
-}
 
 static struct pull_request *
 pull_new(struct js_consumer *jc, struct account *a, struct text inbox, const struct pull_body *b)
@@ -352,7 +281,7 @@ pull_new(struct js_consumer *jc, struct account *a, struct text inbox, const str
     p->bytes_limited = b->max_bytes > 0;
     p->no_wait = b->no_wait;
     p->has_expires = b->expires > 0;
-    p->behind = jc->naks;
+    p->behind = jc->client.naks;
     p->heartbeat_ns = b->idle_heartbeat > 0 ? (uint64_t)b->idle_heartbeat : 0;
     p->min_pending = b->min_pending;
     p->min_ack_pending = b->min_ack_pending;
@@ -371,8 +300,8 @@ pull_new(struct js_consumer *jc, struct account *a, struct text inbox, const str
         wheel_start(e->wheel, &p->expiry, (struct mono){now + (uint64_t)b->expires});
     if (p->heartbeat_ns != 0)
         wheel_start(e->wheel, &p->heartbeat, (struct mono){now + p->heartbeat_ns});
-    list_push_back(&jc->pulls, &p->in_consumer);
-    jc->pull_count++;
+    list_push_back(&jc->client.pulls, &p->in_consumer);
+    jc->client.pull_count++;
     map_put_u64(&e->pulls, p->id, p);
     return p;
 }
@@ -382,14 +311,15 @@ static bool pull_too_many(const struct js_consumer *jc)
 {
     int64_t max = jc->consumer->config.max_waiting;
     return jc->engine->leader == 0 && !jc->consumer->local && max > 0 &&
-           jc->pull_count >= (uint64_t)max;
+           jc->client.pull_count >= (uint64_t)max;
 }
 
 static void pull_forget(struct js_consumer *jc)
 {
     int64_t max = jc->consumer->config.max_waiting;
-    while (max > 0 && jc->over_count >= (uint64_t)max)
-        pull_free(CONTAINER_OF(list_first(&jc->pulls_over), struct pull_request, in_consumer));
+    while (max > 0 && jc->client.over_count >= (uint64_t)max)
+        pull_free(
+            CONTAINER_OF(list_first(&jc->client.pulls_over), struct pull_request, in_consumer));
 }
 
 void pull_request(struct js_consumer *jc, struct account *a, struct text inbox, struct text body)
@@ -398,22 +328,18 @@ void pull_request(struct js_consumer *jc, struct account *a, struct text inbox, 
     struct arena j = {0};
     struct pull_body b;
     char room[300];
-    const char *status = room;
     jc->active = env_mono(e->o.env);
     if (jc->push) {
         status_send(e, a, inbox, "409 Consumer is push based");
         return;
     }
-    if (pull_decode(&j, body, &b, room, sizeof room) == 0) {
-        status = pull_refused(&jc->consumer->config, &b, room, sizeof room);
-        if (status == NULL) status = pull_group_refused(&jc->consumer->config, &b);
-    }
+    const char *status = pull_body_read(&jc->consumer->config, &j, body, &b, room, sizeof room);
     if (status != NULL) {
         status_send(e, a, inbox, status);
     } else if (!pull_too_many(jc) && inbox_heard(e, a, inbox)) {
         pull_forget(jc);
         struct pull_request *p = pull_new(jc, a, inbox, &b);
-        if (jc->naks_applied == jc->naks) pull_tell(p);
+        if (jc->client.naks_applied == jc->client.naks) pull_tell(p);
     }
     arena_free(&j);
 }
@@ -542,7 +468,7 @@ struct text pull_inbox(struct pull_request *p, struct account **account)
 
 bool pull_over(const struct pull_request *p)
 {
-    return p->lingers;
+    return p->state == PULL_STATE_LINGERING;
 }
 
 struct text pull_pin(const struct pull_request *p, char *room)
@@ -554,7 +480,7 @@ struct text pull_pin(const struct pull_request *p, char *room)
 static void pull_finish(struct pull_request *p, enum pull_end end)
 {
     const char *status = pull_queue_text(end);
-    if (status != NULL && !p->lingers) {
+    if (status != NULL && !pull_over(p)) {
         if (end == PULL_TOO_BIG || end == PULL_PIN_LOST || end == PULL_EXPIRED) {
             status_pending(p, status);
         } else {
@@ -582,12 +508,12 @@ void pull_sent(struct pull_request *p, int64_t bytes, const struct state_item *i
     p->batch--;
     p->sent_at = env_mono(p->consumer->engine->o.env);
     if (p->bytes_limited) p->bytes -= bytes;
-    if (p->held && p->sent >= p->held_sent) {
+    if (p->held_end != PULL_GONE && p->sent >= p->held_sent) {
         pull_finish(p, p->held_end);
         return;
     }
     if (p->batch > 0 && (!p->bytes_limited || p->bytes > 0)) return;
-    if (p->bytes_limited && p->bytes > 0 && !p->lingers) status_pending(p, "409 Batch Completed");
+    if (p->bytes_limited && p->bytes > 0 && !pull_over(p)) status_pending(p, "409 Batch Completed");
     pull_free(p);
 }
 
@@ -599,18 +525,17 @@ void pull_status(struct engine *e, uint64_t id, int code, uint64_t sent)
         pull_finish(p, (enum pull_end)code);
         return;
     }
-    p->held = true;
     p->held_end = (enum pull_end)code;
     p->held_sent = sent;
 }
 
 void pull_end_all(struct js_consumer *jc, struct text status)
 {
-    list_splice(&jc->pulls, &jc->pulls_over);
-    LIST_FOREACH_SAFE (n, next, &jc->pulls) {
+    list_splice(&jc->client.pulls, &jc->client.pulls_over);
+    LIST_FOREACH_SAFE (n, next, &jc->client.pulls) {
         struct pull_request *p = CONTAINER_OF(n, struct pull_request, in_consumer);
         struct engine *e = jc->engine;
-        if (!p->lingers && status.bytes != 0)
+        if (!pull_over(p) && status.bytes != 0)
             (void)engine_send(e, p->account, pull_subject(p), (struct text){0}, status,
                               (struct text){0});
         pull_free(p);
@@ -619,10 +544,10 @@ void pull_end_all(struct js_consumer *jc, struct text status)
 
 void pull_stopping(struct js_consumer *jc)
 {
-    list_splice(&jc->pulls, &jc->pulls_over);
-    LIST_FOREACH_SAFE (n, next, &jc->pulls) {
+    list_splice(&jc->client.pulls, &jc->client.pulls_over);
+    LIST_FOREACH_SAFE (n, next, &jc->client.pulls) {
         struct pull_request *p = CONTAINER_OF(n, struct pull_request, in_consumer);
-        if (!p->lingers) {
+        if (!pull_over(p)) {
             pull_untell(p);
             status_pending(p, "409 Server Shutdown");
         }
@@ -632,10 +557,10 @@ void pull_stopping(struct js_consumer *jc)
 
 void pull_naked(struct js_consumer *jc)
 {
-    jc->naks_applied++;
-    LIST_FOREACH_SAFE (n, next, &jc->pulls) {
+    jc->client.naks_applied++;
+    LIST_FOREACH_SAFE (n, next, &jc->client.pulls) {
         struct pull_request *p = CONTAINER_OF(n, struct pull_request, in_consumer);
-        if (p->behind == jc->naks_applied) pull_tell(p);
+        if (p->behind == jc->client.naks_applied) pull_tell(p);
     }
 }
 
@@ -643,8 +568,8 @@ void pull_naked(struct js_consumer *jc)
  * request again, and what comes for one that is full is for nobody. */
 void pull_leader_changed(struct js_consumer *jc)
 {
-    if (jc->engine->leader == 0 || list_empty(&jc->pulls)) return;
-    jc->untold = true;
+    if (jc->engine->leader == 0 || list_empty(&jc->client.pulls)) return;
+    jc->client.untold = true;
     if (decides_here(jc))
         pull_read_done(jc);
     else
@@ -653,11 +578,11 @@ void pull_leader_changed(struct js_consumer *jc)
 
 void pull_read_done(struct js_consumer *jc)
 {
-    if (!jc->untold) return;
-    jc->untold = false;
-    LIST_FOREACH_SAFE (n, next, &jc->pulls) {
+    if (!jc->client.untold) return;
+    jc->client.untold = false;
+    LIST_FOREACH_SAFE (n, next, &jc->client.pulls) {
         struct pull_request *p = CONTAINER_OF(n, struct pull_request, in_consumer);
-        p->held = false;
+        p->held_end = PULL_GONE;
         pull_tell(p);
     }
 }
@@ -665,7 +590,7 @@ void pull_read_done(struct js_consumer *jc)
 /* Only what got nothing since the last tick: the word about it, or its end, may have been lost. */
 void pull_tick(struct js_consumer *jc)
 {
-    LIST_FOREACH_SAFE (n, next, &jc->pulls) {
+    LIST_FOREACH_SAFE (n, next, &jc->client.pulls) {
         struct pull_request *p = CONTAINER_OF(n, struct pull_request, in_consumer);
         bool quiet = p->tick_sent == p->sent + 1;
         p->tick_sent = p->sent + 1;

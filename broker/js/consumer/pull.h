@@ -12,7 +12,7 @@ bool pull_of_peer(struct js_account *ja, struct text subject, struct text reques
 void pull_request(struct js_consumer *jc, struct account *a, struct text inbox, struct text body);
 void pull_end_all(struct js_consumer *jc, struct text status);
 void pull_stopping(struct js_consumer *jc); /* engine_stopping */
-void pull_naked(struct js_consumer *jc); /* a NAK was applied */
+void pull_naked(struct js_consumer *jc);    /* a NAK was applied */
 void pull_leader_changed(struct js_consumer *jc);
 void pull_read_done(struct js_consumer *jc); /* engine_read_consumer */
 void pull_tick(struct js_consumer *jc);
@@ -22,7 +22,7 @@ struct pull_request *pull_find(struct engine *e, uint64_t id);
 struct text pull_inbox(struct pull_request *p, struct account **account);
 int64_t pull_room(const struct pull_request *p); /* bytes that it may still get; INT64_MAX: any */
 void pull_too_big(struct pull_request *p);       /* the next message is: the request ends */
-bool pull_over(const struct pull_request *p); /* it expired, and its client knows */
+bool pull_over(const struct pull_request *p);    /* it expired, and its client knows */
 /* The id that a message for this request carries when its consumer pins clients; room of
  * JS_PIN_BYTES + 1. */
 struct text pull_pin(const struct pull_request *p, char *room);

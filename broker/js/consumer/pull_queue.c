@@ -42,7 +42,7 @@ static void waiting_free(struct pull_waiting *w)
 {
     (void)map_take_u64(&w->consumer->engine->waitings, waiting_key(w->node, w->id));
     list_remove(&w->node_in_consumer);
-    w->consumer->waiting_count--;
+    w->consumer->leader.waiting_count--;
     w->consumer->active = env_mono(w->consumer->engine->o.env);
     free(w);
 }
@@ -85,7 +85,7 @@ static bool waiting_pin(struct pull_waiting *w, struct text id)
 
 bool pull_queue_pinned(const struct js_consumer *jc)
 {
-    LIST_FOREACH (n, &jc->waiting) {
+    LIST_FOREACH (n, &jc->leader.waiting) {
         const struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
         if (!w->ended && w->pin[0] != '\0') return true;
     }
@@ -94,7 +94,7 @@ bool pull_queue_pinned(const struct js_consumer *jc)
 
 void pull_queue_unpin(struct js_consumer *jc)
 {
-    LIST_FOREACH_SAFE (n, next, &jc->waiting) {
+    LIST_FOREACH_SAFE (n, next, &jc->leader.waiting) {
         struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
         if (!w->ended && w->pin[0] != '\0') pull_queue_finish(w, PULL_PIN_LOST);
     }
@@ -126,11 +126,11 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
     w->min_ack_pending = r->min_ack_pending;
     w->priority = r->priority;
     w->seen = env_mono(e->o.env);
-    w->turn = jc->turn - 1;
+    w->turn = jc->leader.turn - 1;
     int64_t max = jc->consumer->config.max_waiting;
-    bool full = max > 0 && jc->waiting_count >= (uint64_t)max;
-    list_push_back(&jc->waiting, &w->node_in_consumer);
-    jc->waiting_count++;
+    bool full = max > 0 && jc->leader.waiting_count >= (uint64_t)max;
+    list_push_back(&jc->leader.waiting, &w->node_in_consumer);
+    jc->leader.waiting_count++;
     map_put_u64(&e->waitings, waiting_key(node, w->id), w);
     engine_consumer_dirty(jc);
     if (pin_used(jc) && !waiting_pin(w, r->pin)) {
@@ -157,7 +157,7 @@ bool pull_queue_expire(struct engine *e, node_id node, uint64_t id)
 static uint64_t waiting_left(const struct js_consumer *jc)
 {
     uint64_t pending = jc->consumer->num_pending;
-    return pending > jc->fresh_in_flight ? pending - jc->fresh_in_flight : 0;
+    return pending > jc->leader.fresh_in_flight ? pending - jc->leader.fresh_in_flight : 0;
 }
 
 static bool waiting_by_acks(const struct pull_waiting *w)
@@ -184,7 +184,7 @@ static bool waiting_wants(const struct pull_waiting *w, const struct js_consumer
 
 bool pull_queue_wanted(const struct js_consumer *jc)
 {
-    LIST_FOREACH (n, &jc->waiting) {
+    LIST_FOREACH (n, &jc->leader.waiting) {
         if (waiting_wants(CONTAINER_OF(n, struct pull_waiting, node_in_consumer), jc)) return true;
     }
     return false;
@@ -201,9 +201,9 @@ static struct pull_waiting *waiting_first(struct js_consumer *jc, uint64_t *take
 {
     struct pull_waiting *found = NULL;
     *takers = 0;
-    LIST_FOREACH (n, &jc->waiting) {
+    LIST_FOREACH (n, &jc->leader.waiting) {
         struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
-        if (w->turn == jc->turn || !waiting_wants(w, jc)) continue;
+        if (w->turn == jc->leader.turn || !waiting_wants(w, jc)) continue;
         if (found == NULL && waiting_late(w)) continue;
         if (found == NULL) found = w;
         if (++*takers == JS_DELIVER_WINDOW) break;
@@ -216,7 +216,7 @@ static struct pull_waiting *waiting_urgent(struct js_consumer *jc, uint64_t *tak
 {
     struct pull_waiting *found = NULL;
     *takers = 0;
-    LIST_FOREACH (n, &jc->waiting) {
+    LIST_FOREACH (n, &jc->leader.waiting) {
         struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
         if (!waiting_wants(w, jc) || (found != NULL && w->priority > found->priority)) continue;
         if (waiting_late(w)) continue;
@@ -250,7 +250,7 @@ struct pull_waiting *pull_queue_next(struct js_consumer *jc, uint64_t available,
     bool urgent = jc->consumer->config.priority_policy == PRIORITY_PRIORITIZED;
     struct pull_waiting *w = urgent ? waiting_urgent(jc, &takers) : waiting_first(jc, &takers);
     if (w == NULL && !urgent) {
-        jc->turn++;
+        jc->leader.turn++;
         w = waiting_first(jc, &takers);
     }
     if (w == NULL) return NULL;
@@ -272,10 +272,10 @@ void pull_queue_picked(struct pull_waiting *w, uint64_t count, int64_t bytes)
 {
     w->batch -= (int64_t)count;
     w->in_flight += count;
-    w->turn = w->consumer->turn;
+    w->turn = w->consumer->leader.turn;
     if (w->bytes_limited) w->bytes -= bytes;
     list_remove(&w->node_in_consumer);
-    list_push_back(&w->consumer->waiting, &w->node_in_consumer);
+    list_push_back(&w->consumer->leader.waiting, &w->node_in_consumer);
 }
 
 /* Full: its node knows as much from what it sent. */
@@ -321,8 +321,8 @@ static bool waiting_for_acks(const struct js_consumer *jc)
 {
     const struct consumer *c = jc->consumer;
     if (c->config.ack_policy == ACK_POLICY_NONE || c->config.max_ack_pending <= 0) return false;
-    return c->num_pending > jc->fresh_in_flight &&
-           c->pending_count + jc->fresh_in_flight >= (uint64_t)c->config.max_ack_pending;
+    return c->num_pending > jc->leader.fresh_in_flight &&
+           c->pending_count + jc->leader.fresh_in_flight >= (uint64_t)c->config.max_ack_pending;
 }
 
 /* no_wait with expires waits for its first messages, then ends like no_wait. */
@@ -331,13 +331,13 @@ void pull_queue_settle(struct js_consumer *jc)
     struct list now;
     if (jc->consumer == NULL || consumer_counting(jc->consumer) || waiting_for_acks(jc)) return;
     bool more = deliver_available(jc) != 0 || deliver_again(jc);
-    if (more && !list_empty(&jc->waiting)) {
+    if (more && !list_empty(&jc->leader.waiting)) {
         /* Picks stopped with messages left: a window, a pause or max_ack_pending. Those who don't
          * wait end only when what is outstanding can't be for them. */
-        if (jc->flight_count != 0 || list_linked(&jc->dirty) || jc->unreadable) return;
+        if (jc->leader.flight_count != 0 || list_linked(&jc->dirty) || jc->unreadable) return;
     }
     list_init(&now);
-    LIST_FOREACH_SAFE (n, next, &jc->waiting) {
+    LIST_FOREACH_SAFE (n, next, &jc->leader.waiting) {
         struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
         if (!w->no_wait || w->ended || w->in_flight != 0 || !waiting_there(w)) continue;
         if (w->has_expires && w->sent == 0) continue;
@@ -346,7 +346,7 @@ void pull_queue_settle(struct js_consumer *jc)
     }
     struct list_node *at;
     while ((at = list_pop_front(&now)) != NULL) {
-        list_push_back(&jc->waiting, at);
+        list_push_back(&jc->leader.waiting, at);
         pull_queue_finish(CONTAINER_OF(at, struct pull_waiting, node_in_consumer),
                           PULL_NO_MESSAGES);
         if (jc->consumer == NULL) return;
@@ -355,7 +355,7 @@ void pull_queue_settle(struct js_consumer *jc)
 
 void pull_queue_clear(struct js_consumer *jc)
 {
-    LIST_FOREACH_SAFE (n, next, &jc->waiting) {
+    LIST_FOREACH_SAFE (n, next, &jc->leader.waiting) {
         waiting_free(CONTAINER_OF(n, struct pull_waiting, node_in_consumer));
     }
 }
@@ -373,7 +373,7 @@ static bool waiting_gone(const struct pull_waiting *w)
 
 void pull_queue_tick(struct js_consumer *jc)
 {
-    LIST_FOREACH_SAFE (n, next, &jc->waiting) {
+    LIST_FOREACH_SAFE (n, next, &jc->leader.waiting) {
         struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
         if (waiting_gone(w)) waiting_free(w);
     }

@@ -104,12 +104,12 @@ static node_id push_turn(struct js_consumer *jc, uint64_t count, uint64_t *share
     }
     if (members == 0) return 0;
     const struct router_node *n = nodes;
-    uint64_t at = jc->spread % members;
+    uint64_t at = jc->leader.spread % members;
     while (at >= n->members)
         at -= n++->members;
     uint64_t turns = n->members - at, fair = (count * turns + members - 1) / members;
     if (fair < *share) *share = fair;
-    jc->spread += (uint32_t)(*share < turns ? *share : turns);
+    jc->leader.spread += (uint32_t)(*share < turns ? *share : turns);
     return n->node;
 }
 
@@ -130,7 +130,7 @@ node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, uin
 
 static void push_changed(struct router_watch *w)
 {
-    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, watch);
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, client.watch);
     bool bound = push_bound(jc);
     /* Also when another node sends from now on: what this one still waits for, nobody answers. */
     if (bound && (!jc->bound || push_sender(jc) != jc->engine->o.self))
@@ -171,17 +171,17 @@ static void push_heartbeat_send(struct js_consumer *jc)
 
 static void push_heartbeat(struct wheel_entry *w)
 {
-    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, heartbeat);
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, client.heartbeat);
     struct engine *e = jc->engine;
     uint64_t now = env_mono(e->o.env).ns;
     uint64_t interval = (uint64_t)jc->consumer->config.idle_heartbeat_ns;
-    bool silent = now - jc->sent_at.ns >= interval;
+    bool silent = now - jc->client.sent_at.ns >= interval;
     if (silent) {
-        jc->sent_at.ns = now;
+        jc->client.sent_at.ns = now;
         if (push_sender(jc) == e->o.self) push_heartbeat_send(jc);
         if (jc->consumer == NULL) return;
     }
-    wheel_start(e->wheel, w, (struct mono){jc->sent_at.ns + interval});
+    wheel_start(e->wheel, w, (struct mono){jc->client.sent_at.ns + interval});
 }
 
 /* ---- flow control ---- */
@@ -201,7 +201,7 @@ int64_t push_room(const struct js_consumer *jc, int64_t most)
 {
     if (!jc->consumer->config.flow_control) return most;
     int64_t room = jc->flow.window - jc->flow.sent;
-    LIST_FOREACH (n, &jc->flights) {
+    LIST_FOREACH (n, &jc->leader.flights) {
         room -= CONTAINER_OF(n, struct js_flight, node)->bytes;
     }
     return room < most ? room : most;
@@ -301,14 +301,14 @@ int64_t push_rate(struct js_consumer *jc)
     struct engine *e = jc->engine;
     uint64_t now = env_mono(e->o.env).ns;
     int64_t per_second = bits / 8 > 0 ? bits / 8 : 1, burst = per_second / 10 + 1;
-    uint64_t passed = now - jc->rate_at.ns;
+    uint64_t passed = now - jc->leader.rate_at.ns;
     if (passed > NS_PER_S) passed = NS_PER_S;
-    jc->rate_budget += (int64_t)((double)per_second * (double)passed / (double)NS_PER_S);
-    if (jc->rate_budget > burst) jc->rate_budget = burst;
-    jc->rate_at.ns = now;
-    if (jc->rate_budget > 0) return jc->rate_budget;
-    double wait = (double)(1 - jc->rate_budget) / (double)per_second * (double)NS_PER_S;
-    wheel_start(e->wheel, &jc->pace, (struct mono){now + (uint64_t)wait + NS_PER_MS});
+    jc->leader.rate_budget += (int64_t)((double)per_second * (double)passed / (double)NS_PER_S);
+    if (jc->leader.rate_budget > burst) jc->leader.rate_budget = burst;
+    jc->leader.rate_at.ns = now;
+    if (jc->leader.rate_budget > 0) return jc->leader.rate_budget;
+    double wait = (double)(1 - jc->leader.rate_budget) / (double)per_second * (double)NS_PER_S;
+    wheel_start(e->wheel, &jc->leader.pace, (struct mono){now + (uint64_t)wait + NS_PER_MS});
     return 0;
 }
 
@@ -319,27 +319,28 @@ void push_open(struct js_consumer *jc)
     struct engine *e = jc->engine;
     const struct consumer_config *c = &jc->consumer->config;
     uint64_t now = env_mono(e->o.env).ns;
-    jc->watch_subject = check_alloc(c->deliver_subject.bytes + 1);
-    memcpy(jc->watch_subject, c->deliver_subject.at, c->deliver_subject.bytes);
-    jc->watch = (struct router_watch){
+    jc->client.watch_subject = check_alloc(c->deliver_subject.bytes + 1);
+    memcpy(jc->client.watch_subject, c->deliver_subject.at, c->deliver_subject.bytes);
+    jc->client.watch = (struct router_watch){
         .account = jc->stream->account,
-        .subject = {.at = jc->watch_subject, .bytes = c->deliver_subject.bytes},
+        .subject = {.at = jc->client.watch_subject, .bytes = c->deliver_subject.bytes},
         .changed = push_changed};
-    router_watch(e->o.router, &jc->watch);
+    router_watch(e->o.router, &jc->client.watch);
     jc->flow = (struct js_flow){.window = PUSH_WINDOW_MIN};
-    jc->rate_at.ns = jc->sent_at.ns = now;
-    jc->rate_budget = 0;
+    jc->leader.rate_at.ns = jc->client.sent_at.ns = now;
+    jc->leader.rate_budget = 0;
     jc->bound = push_bound(jc);
-    jc->heartbeat.cb = push_heartbeat;
+    jc->client.heartbeat.cb = push_heartbeat;
     if (c->idle_heartbeat_ns > 0)
-        wheel_start(e->wheel, &jc->heartbeat, (struct mono){now + (uint64_t)c->idle_heartbeat_ns});
+        wheel_start(e->wheel, &jc->client.heartbeat,
+                    (struct mono){now + (uint64_t)c->idle_heartbeat_ns});
 }
 
 void push_close(struct js_consumer *jc)
 {
-    router_unwatch(jc->engine->o.router, &jc->watch);
-    wheel_stop(jc->engine->wheel, &jc->heartbeat);
-    free(jc->watch_subject);
-    jc->watch_subject = NULL;
+    router_unwatch(jc->engine->o.router, &jc->client.watch);
+    wheel_stop(jc->engine->wheel, &jc->client.heartbeat);
+    free(jc->client.watch_subject);
+    jc->client.watch_subject = NULL;
     jc->bound = false;
 }

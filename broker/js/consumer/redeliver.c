@@ -46,11 +46,12 @@ static bool redeliver_over(const struct consumer_config *c, const struct consume
 
 static void redeliver_push(struct js_consumer *jc, stream_seq seq)
 {
-    if (jc->again_count == jc->again_max) {
-        jc->again_max = jc->again_max == 0 ? 64 : jc->again_max * 2;
-        jc->again = check_realloc(jc->again, jc->again_max * sizeof *jc->again);
+    if (jc->leader.again_count == jc->leader.again_max) {
+        jc->leader.again_max = jc->leader.again_max == 0 ? 64 : jc->leader.again_max * 2;
+        jc->leader.again =
+            check_realloc(jc->leader.again, jc->leader.again_max * sizeof *jc->leader.again);
     }
-    jc->again[jc->again_count++] = seq;
+    jc->leader.again[jc->leader.again_count++] = seq;
 }
 
 /* Delivered often enough, and nobody acked: it leaves pending and stays in the stream. Proposed by
@@ -70,11 +71,12 @@ static void redeliver_arm(struct js_consumer *jc, uint64_t earliest)
 {
     struct engine *e = jc->engine;
     if (earliest == UINT64_MAX) {
-        wheel_stop(e->wheel, &jc->redeliver);
+        wheel_stop(e->wheel, &jc->leader.redeliver);
         return;
     }
     uint64_t soonest = env_mono(e->o.env).ns + jc->consumer->pending_count * REDELIVER_SCAN_NS * 20;
-    wheel_start(e->wheel, &jc->redeliver, (struct mono){earliest < soonest ? soonest : earliest});
+    wheel_start(e->wheel, &jc->leader.redeliver,
+                (struct mono){earliest < soonest ? soonest : earliest});
 }
 
 void redeliver_scan(struct js_consumer *jc)
@@ -83,8 +85,8 @@ void redeliver_scan(struct js_consumer *jc)
     uint64_t now = env_mono(jc->engine->o.env).ns, earliest = UINT64_MAX;
     stream_seq exhausted[JS_DELIVER_WINDOW];
     size_t exhausted_count = 0;
-    jc->scan = false;
-    jc->again_count = jc->again_at = 0;
+    jc->leader.scan = false;
+    jc->leader.again_count = jc->leader.again_at = 0;
     /* Acked by flow control: whoever lost something resets the consumer. */
     if (c->config.ack_policy == ACK_POLICY_FLOW) return;
     for (size_t i = 0; i < c->pending_count; i++) {
@@ -110,27 +112,28 @@ void redeliver_scan(struct js_consumer *jc)
 /* The timer may stand for a later deadline. */
 static void redeliver_until(struct js_consumer *jc, uint64_t due)
 {
-    if (!wheel_pending(&jc->redeliver) || due < jc->redeliver.due_ns)
-        wheel_start(jc->engine->wheel, &jc->redeliver, (struct mono){due});
+    if (!wheel_pending(&jc->leader.redeliver) || due < jc->leader.redeliver.due_ns)
+        wheel_start(jc->engine->wheel, &jc->leader.redeliver, (struct mono){due});
 }
 
 /* Those that were picked leave the list when they are the half of it. */
 static void redeliver_trim(struct js_consumer *jc)
 {
-    size_t left = jc->again_count - jc->again_at;
-    if (jc->again_at == 0 || jc->again_at < left) return;
-    memmove(jc->again, jc->again + jc->again_at, left * sizeof *jc->again);
-    jc->again_count = left;
-    jc->again_at = 0;
+    size_t left = jc->leader.again_count - jc->leader.again_at;
+    if (jc->leader.again_at == 0 || jc->leader.again_at < left) return;
+    memmove(jc->leader.again, jc->leader.again + jc->leader.again_at,
+            left * sizeof *jc->leader.again);
+    jc->leader.again_count = left;
+    jc->leader.again_at = 0;
 }
 
 /* The first that is due and not before seq. */
 static size_t redeliver_place(const struct js_consumer *jc, stream_seq seq)
 {
-    size_t low = jc->again_at, high = jc->again_count;
+    size_t low = jc->leader.again_at, high = jc->leader.again_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (jc->again[middle] < seq)
+        if (jc->leader.again[middle] < seq)
             low = middle + 1;
         else
             high = middle;
@@ -142,20 +145,22 @@ void redeliver_changed(struct js_consumer *jc, stream_seq seq)
 {
     struct consumer *c = jc->consumer;
     const struct consumer_pending *p = consumer_find(c, seq);
-    if (jc->scan || p == NULL || !engine_decides(jc) || c->config.ack_policy == ACK_POLICY_FLOW)
+    if (jc->leader.scan || p == NULL || !engine_decides(jc) ||
+        c->config.ack_policy == ACK_POLICY_FLOW)
         return;
     redeliver_trim(jc);
     size_t at = redeliver_place(jc, seq);
-    bool listed = at < jc->again_count && jc->again[at] == seq;
+    bool listed = at < jc->leader.again_count && jc->leader.again[at] == seq;
     uint64_t due = redeliver_due(jc, p);
     bool now = due <= env_mono(jc->engine->o.env).ns;
     /* What is in flight may be this one. */
-    if (listed || (now && (jc->again_flights != 0 || redeliver_over(&c->config, p)))) {
-        jc->scan = true;
+    if (listed || (now && (jc->leader.again_flights != 0 || redeliver_over(&c->config, p)))) {
+        jc->leader.scan = true;
     } else if (now) {
         redeliver_push(jc, seq);
-        memmove(jc->again + at + 1, jc->again + at, (jc->again_count - 1 - at) * sizeof *jc->again);
-        jc->again[at] = seq;
+        memmove(jc->leader.again + at + 1, jc->leader.again + at,
+                (jc->leader.again_count - 1 - at) * sizeof *jc->leader.again);
+        jc->leader.again[at] = seq;
     } else {
         redeliver_until(jc, due);
     }
@@ -180,13 +185,13 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
 
 void redeliver_timer(struct wheel_entry *w)
 {
-    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, redeliver);
-    jc->scan = true;
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.redeliver);
+    jc->leader.scan = true;
     engine_consumer_dirty(jc);
 }
 
 void redeliver_reset(struct js_consumer *jc)
 {
-    jc->scan = true;
+    jc->leader.scan = true;
     engine_consumer_dirty(jc);
 }

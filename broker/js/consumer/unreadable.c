@@ -17,6 +17,7 @@
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/logger.h"
 
@@ -108,7 +109,7 @@ void unreadable_consumer(struct js_consumer *jc)
         if (!list_linked(&jc->cold)) list_push_back(&e->cold_consumers, &jc->cold);
         return;
     }
-    wheel_start(e->wheel, &jc->pace, (struct mono){now.ns + UNREADABLE_AGAIN_NS});
+    wheel_start(e->wheel, &jc->leader.pace, (struct mono){now.ns + UNREADABLE_AGAIN_NS});
     if (jc->unreadable_at.ns != 0 && now.ns - jc->unreadable_at.ns < UNREADABLE_LOG_NS) return;
     jc->unreadable_at = now;
     LOG_CODE(ERR, LOG_CORRUPT, "stream %s: a message can't be read: consumer %.*s waits for it",
@@ -126,7 +127,7 @@ struct unreadable_held {
 
 bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, size_t from)
 {
-    struct unreadable_held **end = &jc->held;
+    struct unreadable_held **end = &jc->client.held;
     size_t held = 0;
     for (; *end != NULL; end = &(*end)->next)
         held++;
@@ -138,7 +139,7 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     if (count != 0) memcpy(h->items, d->items + from, count * sizeof h->items[0]);
     *end = h;
     if (held == 0) { /* else it waits already, for the first of them */
-        jc->rounds = 0;
+        jc->client.rounds = 0;
         engine_read_consumer(jc);
     }
     return true;
@@ -149,8 +150,8 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
 void unreadable_release(struct js_consumer *jc)
 {
     struct unreadable_held *h;
-    while (jc->consumer != NULL && (h = jc->held) != NULL) {
-        if (!deliver_current(jc) && jc->rounds < 2) {
+    while (jc->consumer != NULL && (h = jc->client.held) != NULL) {
+        if (!deliver_current(jc) && jc->client.rounds < 2) {
             engine_read_consumer(jc);
             return;
         }
@@ -163,19 +164,19 @@ void unreadable_release(struct js_consumer *jc)
             unreadable_consumer(jc);
             return;
         }
-        jc->held = h->next;
+        jc->client.held = h->next;
         free(h);
     }
-    jc->rounds = 0;
+    jc->client.rounds = 0;
 }
 
 void unreadable_end(struct js_consumer *jc)
 {
     struct unreadable_held *h;
     list_remove(&jc->cold);
-    list_remove(&jc->round);
-    while ((h = jc->held) != NULL) {
-        jc->held = h->next;
+    list_remove(&jc->client.round);
+    while ((h = jc->client.held) != NULL) {
+        jc->client.held = h->next;
         free(h);
     }
 }

@@ -19,7 +19,8 @@ static bool watchdog_wanted(const struct js_consumer *jc)
 /* Somebody could get something, and nothing is on its way. */
 static bool watchdog_stuck(const struct js_consumer *jc)
 {
-    if (!engine_decides(jc) || jc->flight_count != 0 || list_linked(&jc->dirty)) return false;
+    if (!engine_decides(jc) || jc->leader.flight_count != 0 || list_linked(&jc->dirty))
+        return false;
     const struct consumer_config *c = &jc->consumer->config;
     if (c->rate_limit_bps > 0 || c->replay_policy == REPLAY_ORIGINAL) return false;
     if (deliver_available(jc) == 0 && !deliver_again(jc)) return false;
@@ -30,20 +31,20 @@ static void watchdog_consumer(struct engine *e, struct js_consumer *jc)
 {
     uint64_t now = env_mono(e->o.env).ns;
     if (!watchdog_stuck(jc)) {
-        jc->idle_since.ns = 0;
+        jc->leader.idle_since.ns = 0;
         return;
     }
-    if (jc->idle_since.ns == 0) jc->idle_since.ns = now;
-    if (now - jc->idle_since.ns < WATCHDOG_NS) return;
-    jc->idle_since.ns = 0;
+    if (jc->leader.idle_since.ns == 0) jc->leader.idle_since.ns = now;
+    if (now - jc->leader.idle_since.ns < WATCHDOG_NS) return;
+    jc->leader.idle_since.ns = 0;
     e->stuck++;
     LOG(WRN,
         "consumer %s > %.*s: %llu messages and somebody waiting, but nothing in flight; starting "
         "over",
         jc->stream->name, (int)jc->consumer->name.bytes, jc->consumer->name.at,
         (unsigned long long)jc->consumer->num_pending);
-    jc->position = 0;
-    jc->scan = true;
+    jc->leader.position = 0;
+    jc->leader.scan = true;
     engine_consumer_dirty(jc);
 }
 

@@ -1,4 +1,5 @@
-/* fast.h - fast batches: messages are stored as they come and acknowledged in groups. Thread: loop. */
+/* fast.h - fast batches: messages are stored as they come and acknowledged in groups. Thread: loop.
+ */
 #pragma once
 
 #include "broker/js/common/js.h"

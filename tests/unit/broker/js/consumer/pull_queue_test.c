@@ -135,7 +135,7 @@ static void a_request_that_is_served_is_not_forgotten(void **test)
         world_wait(500 * NS_PER_MS);
     }
     world_wait(12 * NS_PER_S);
-    assert_int_equal(served()->waiting_count, 0);
+    assert_int_equal(served()->leader.waiting_count, 0);
 }
 
 static void a_request_waits_for_word_of_its_node(void **test)
@@ -159,7 +159,7 @@ static void a_request_ends_with_its_node(void **test)
     publish("S", "x");
     assert_int_equal(left(), 1);
     world_wait(1100 * NS_PER_MS);
-    assert_int_equal(served()->waiting_count, 0);
+    assert_int_equal(served()->leader.waiting_count, 0);
 
     other.peer.up = true;
     other_boots(6);
@@ -171,7 +171,7 @@ static void a_request_ends_with_its_node(void **test)
     other_pulls(7, false);
     assert_int_equal(left(), 0);
     world_wait(1100 * NS_PER_MS);
-    assert_int_equal(served()->waiting_count, 1);
+    assert_int_equal(served()->leader.waiting_count, 1);
 }
 
 static void a_request_outlives_a_short_break(void **test)
@@ -376,15 +376,15 @@ static void what_is_over_takes_no_more_room_than_what_waits(void **test)
         publish_with(NEXT, inbox, NULL,
                      json(i % 2 == 0 ? "{'batch':1,'expires':1000000}" : "{'batch':1}"));
         world_turn();
-        assert_int_equal(jc->pull_count, 1);
+        assert_int_equal(jc->client.pull_count, 1);
         if (i % 2 == 0) world_wait(10 * NS_PER_MS);
         inbox_close(&in);
         world_turn();
-        assert_int_equal(jc->pull_count, 0);
-        assert_in_range(jc->over_count, i == 0 ? 0 : 1, 10);
+        assert_int_equal(jc->client.pull_count, 0);
+        assert_in_range(jc->client.over_count, i == 0 ? 0 : 1, 10);
     }
     world_wait(11 * NS_PER_S);
-    assert_int_equal(jc->over_count, 0);
+    assert_int_equal(jc->client.over_count, 0);
 }
 
 #define OTHER_TEST(f) cmocka_unit_test_setup_teardown(f, other_open, world_close)

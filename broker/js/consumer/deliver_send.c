@@ -1,0 +1,258 @@
+/* deliver_send.c - the role of the client's node: sends committed deliveries to its clients. */
+#include "broker/js/consumer/deliver_send.h"
+
+#include <string.h>
+
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/peer_messages.h"
+#include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/pin.h"
+#include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/pull_queue.h"
+#include "broker/js/consumer/push.h"
+#include "broker/js/consumer/redeliver.h"
+#include "broker/js/consumer/unreadable.h"
+#include "store/base/err.h"
+#include "store/state/level.h"
+
+#define DELIVER_DIGITS 16 /* that a reply subject may have more than were weighed */
+
+int deliver_read(struct js_consumer *jc, stream_seq seq, struct store_msg *m)
+{
+    return store_get(jc->consumer->stream->store, seq, &jc->cursor, m);
+}
+
+/* ---- on its way to the client ---- */
+
+static size_t put_number(char *to, uint64_t v)
+{
+    to[0] = '.';
+    return 1 + duration_put_u64(to + 1, v);
+}
+
+/* $JS.ACK.<stream>.<consumer>.<deliveries>.<sseq>.<cseq>.<ts>.<pending> */
+static struct text deliver_reply(const struct js_consumer *jc,
+                                 const struct store_msg *m,
+                                 const struct state_item *it,
+                                 char *room)
+{
+    size_t n = jc->ack_head.bytes;
+    memcpy(room, jc->ack_head.at, n);
+    n += duration_put_u64(room + n, it->deliveries);
+    n += put_number(room + n, m->seq);
+    n += put_number(room + n, it->cseq);
+    n += put_number(room + n, (uint64_t)m->time_ns);
+    n += put_number(room + n, it->pending);
+    return (struct text){.at = room, .bytes = n};
+}
+
+#define PIN_LINE TEXT("Nats-Pin-Id: ")
+
+/* Headers as stored and who is pinned; headers only: Nats-Msg-Size in the place of the payload. */
+static size_t deliver_more_headers(struct engine *e, struct message *m, bool bare, struct text pin)
+{
+    size_t body = m->body.bytes, head = m->header.bytes >= 2 ? m->header.bytes - 2 : 0;
+    struct writer w;
+    char digits[20];
+    writer_init(&w, m->header.bytes + 64);
+    if (head == 0) {
+        writer_put(&w, "NATS/1.0\r\n", 10);
+    } else {
+        writer_put(&w, m->header.at, head);
+    }
+    if (pin.bytes != 0) {
+        writer_put(&w, PIN_LINE.at, PIN_LINE.bytes);
+        writer_put(&w, pin.at, pin.bytes);
+        writer_put(&w, "\r\n", 2);
+    }
+    if (bare) {
+        writer_put(&w, "Nats-Msg-Size: ", 15);
+        writer_put(&w, digits, duration_put_u64(digits, body));
+        writer_put(&w, "\r\n", 2);
+        m->body = (struct text){0};
+    }
+    writer_put(&w, "\r\n", 2);
+    m->header = writer_all(&w);
+    m->owner = (struct slice){0};
+    size_t delivered = router_publish(e->o.router, m);
+    writer_free(&w);
+    return delivered;
+}
+
+static size_t deliver_pin_bytes(const struct store_msg *m)
+{
+    return PIN_LINE.bytes + JS_PIN_BYTES + 2 + (m->header.bytes == 0 ? 12 : 0);
+}
+
+struct text deliver_pin(const struct js_consumer *jc, const struct pull_request *p, char *room)
+{
+    return pin_used(jc) ? pull_pin(p, room) : (struct text){0};
+}
+
+bool deliver_send(struct js_consumer *jc,
+                  const struct store_msg *m,
+                  const struct state_item *it,
+                  struct account *a,
+                  struct text to,
+                  struct text pin,
+                  int64_t *bytes)
+{
+    struct engine *e = jc->engine;
+    char reply[2 * LIMIT_NAME_BYTES + 160];
+    struct message out = {.account = a,
+                          .subject = m->subject,
+                          .reply = deliver_reply(jc, m, it, reply),
+                          .header = m->header,
+                          .body = m->body,
+                          .deliver = to};
+    *bytes = (int64_t)(out.subject.bytes + out.reply.bytes + out.header.bytes + out.body.bytes);
+    jc->client.sent_at = env_mono(e->o.env);
+    bool bare = jc->consumer->config.headers_only;
+    if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
+    if (bare || pin.bytes != 0) return deliver_more_headers(e, &out, bare, pin) != 0;
+    return router_publish(e->o.router, &out) != 0;
+}
+
+int64_t
+deliver_bytes(const struct js_consumer *jc, const struct store_msg *m, const struct state_item *it)
+{
+    char reply[2 * LIMIT_NAME_BYTES + 160];
+    size_t body = jc->consumer->config.headers_only ? 0 : m->body.bytes;
+    return (int64_t)(m->subject.bytes + deliver_reply(jc, m, it, reply).bytes + m->header.bytes +
+                     body + (pin_used(jc) ? deliver_pin_bytes(m) : 0));
+}
+
+/* ---- applied ---- */
+
+/* What had to wait for its message may be acked by now, or somebody else's: E_NOTFOUND. */
+static int deliver_item(struct js_consumer *jc, const struct state_item *it, struct store_msg *m)
+{
+    struct consumer *c = jc->consumer;
+    if (jc->client.held != NULL && c->config.ack_policy != ACK_POLICY_NONE) {
+        const struct consumer_pending *p = consumer_find(c, it->sseq);
+        if (p == NULL || p->cseq != it->cseq) return E_NOTFOUND;
+    }
+    return deliver_read(jc, it->sseq, m);
+}
+
+/* The client heard that its request is over, and may listen no more: what won't be sent again isn't
+ * for it. */
+static bool deliver_too_late(const struct js_consumer *jc,
+                             const struct pull_request *p,
+                             const struct state_item *it)
+{
+    int64_t max = jc->consumer->config.max_deliver;
+    return pull_over(p) && max > 0 && it->deliveries >= (uint64_t)max &&
+           state_level(jc->engine->o.state) >= LEVEL_UNSENT;
+}
+
+/* The leader weighed another message where apply went on with what came next. And it knew some
+ * numbers of the reply subject only about. */
+static bool deliver_too_big(const struct js_consumer *jc,
+                            const struct pull_request *p,
+                            const struct store_msg *m,
+                            const struct state_item *it)
+{
+    int64_t room = pull_room(p);
+    return room != INT64_MAX && deliver_bytes(jc, m, it) > room + DELIVER_DIGITS;
+}
+
+/* Returns how many of the items are dealt with: less than all when the next one can't be read. */
+static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delivery *d)
+{
+    struct pull_request *p = pull_find(jc->engine, d->request);
+    if (p == NULL) {
+        ack_undeliverable(jc, d->items, d->count);
+        engine_frames_pull_end(jc->engine, jc->consumer->id, d->request, false);
+        return d->count;
+    }
+    for (size_t i = 0; i < d->count; i++) {
+        struct account *a;
+        struct text to = pull_inbox(p, &a);
+        struct store_msg m;
+        int64_t bytes = 0;
+        char pin[JS_PIN_BYTES + 1];
+        if (to.bytes == 0 || deliver_too_late(jc, p, &d->items[i])) {
+            ack_undeliverable(jc, d->items + i, d->count - i);
+            return d->count;
+        }
+        /* Gone meanwhile, and out of pending too: the request goes on, pull_tick tells the leader.
+         */
+        int rc = deliver_item(jc, &d->items[i], &m);
+        if (rc == E_NOTFOUND) continue;
+        if (rc != 0) return i;
+        if (deliver_too_big(jc, p, &m, &d->items[i])) {
+            ack_undeliverable(jc, d->items + i, d->count - i);
+            pull_too_big(p);
+            return d->count;
+        }
+        if (!deliver_send(jc, &m, &d->items[i], a, to, deliver_pin(jc, p, pin), &bytes))
+            ack_undeliverable(jc, d->items + i, 1);
+        pull_sent(p, bytes, &d->items[i]);
+        p = pull_find(jc->engine, d->request);
+        if (p == NULL && i + 1 < d->count) {
+            ack_undeliverable(jc, d->items + i + 1, d->count - i - 1);
+            return d->count;
+        }
+    }
+    return d->count;
+}
+
+static size_t deliver_out_push(struct js_consumer *jc, const struct state_delivery *d)
+{
+    struct consumer *c = jc->consumer;
+    for (size_t i = 0; i < d->count; i++) {
+        struct store_msg m;
+        int64_t bytes = 0;
+        int rc = deliver_item(jc, &d->items[i], &m);
+        if (rc == E_NOTFOUND) continue;
+        if (rc != 0) return i;
+        if (!deliver_send(jc, &m, &d->items[i], jc->stream->account, c->config.deliver_subject,
+                          (struct text){0}, &bytes)) {
+            ack_undeliverable(jc, d->items + i, d->count - i);
+            break;
+        }
+        push_sent(jc, bytes, &d->items[i]);
+    }
+    push_sent_all(jc);
+    return d->count;
+}
+
+size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d)
+{
+    return jc->push ? deliver_out_push(jc, d) : deliver_out_pull(jc, d);
+}
+
+/* Requests carry the target's incarnation: what a log replays after a restart was sent before it.
+ */
+static bool deliver_ours(const struct js_consumer *jc, const struct state_delivery *d)
+{
+    const struct engine *e = jc->engine;
+    return d->target == e->o.self &&
+           (jc->push ? d->request : d->request >> PULL_ID_BITS) == e->boots;
+}
+
+bool deliver_current(const struct js_consumer *jc)
+{
+    const struct consumer_config *c = &jc->consumer->config;
+    if (c->ack_policy == ACK_POLICY_NONE || c->ack_policy == ACK_POLICY_FLOW) return true;
+    uint64_t since = env_mono(jc->engine->o.env).ns - jc->engine->read_at.ns;
+    return since < (uint64_t)c->ack_wait_ns / 2;
+}
+
+void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
+{
+    struct engine *e = jc->engine;
+    if (e->leads) redeliver_delivered(jc, d->items, d->count);
+    if (!deliver_ours(jc, d)) return;
+    jc->active = env_mono(e->o.env);
+    /* Without acks, apply takes it out of such a stream right behind this: now or never. */
+    const struct consumer *c = jc->consumer;
+    jc->cursor.patient =
+        c->config.ack_policy != ACK_POLICY_NONE || c->stream->config.retention == RETENTION_LIMITS;
+    size_t out = jc->client.held == NULL && deliver_current(jc) ? deliver_out(jc, d) : 0;
+    jc->cursor.patient = true;
+    if (out < d->count && !unreadable_hold(jc, d, out))
+        ack_undeliverable(jc, d->items + out, d->count - out);
+    if (jc->consumer->num_pending == 0) store_cursor_close(&jc->cursor);
+}

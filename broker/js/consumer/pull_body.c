@@ -1,0 +1,103 @@
+/* pull_body.c - decodes the body of a pull request and checks it against its consumer. */
+#include "broker/js/consumer/pull_body.h"
+
+#include <stdio.h>
+
+#include "broker/js/codec/duration.h"
+#include "broker/js/common/js_json.h"
+
+static const struct json_in_field pull_fields[] = {
+    JS_FIELD(pull_body, batch, JSON_IN_I64),
+    JS_FIELD(pull_body, expires, JSON_IN_I64),
+    JS_FIELD(pull_body, max_bytes, JSON_IN_I64),
+    JS_FIELD(pull_body, idle_heartbeat, JSON_IN_I64),
+    JS_FIELD(pull_body, no_wait, JSON_IN_BOOL),
+    JS_FIELD(pull_body, group, JSON_IN_TEXT),
+    JS_FIELD(pull_body, id, JSON_IN_TEXT),
+    JS_FIELD(pull_body, min_pending, JSON_IN_I64),
+    JS_FIELD(pull_body, min_ack_pending, JSON_IN_I64),
+    JS_FIELD(pull_body, priority, JSON_IN_I64),
+};
+static const struct json_in_table pull_table = JS_TABLE(pull_body, pull_fields);
+
+/* NULL: fine. Else the status that refuses it. */
+static const char *
+pull_refused(const struct consumer_config *c, const struct pull_body *b, char *room, size_t bytes)
+{
+    char duration[32] = "";
+    if (b->idle_heartbeat > 0 && b->idle_heartbeat > b->expires / 2)
+        return "400 Bad Request - heartbeat value too large";
+    if (c->max_batch > 0 && b->batch > c->max_batch) {
+        snprintf(room, bytes, "409 Exceeded MaxRequestBatch of %lld", (long long)c->max_batch);
+        return room;
+    }
+    if (c->max_expires_ns > 0 && b->expires > c->max_expires_ns) {
+        size_t n = duration_format(c->max_expires_ns, duration, sizeof duration);
+        snprintf(room, bytes, "409 Exceeded MaxRequestExpires of %.*s", (int)n, duration);
+        return room;
+    }
+    if (c->max_bytes > 0 && b->max_bytes > c->max_bytes) {
+        snprintf(room, bytes, "409 Exceeded MaxRequestMaxBytes of %lld", (long long)c->max_bytes);
+        return room;
+    }
+    return NULL;
+}
+
+/* Priority groups (9.3): what the consumer has must be asked for, and nothing else. */
+static const char *pull_group_refused(const struct consumer_config *c, const struct pull_body *b)
+{
+    int policy = c->priority_policy;
+    if (b->priority < 0 || b->priority > 9)
+        return "400 Bad Request - Priority must be between 0 and 9";
+    if (policy != PRIORITY_OVERFLOW && (b->min_pending > 0 || b->min_ack_pending > 0))
+        return "400 Bad Request - Not a Overflow Priority consumer";
+    if (policy != PRIORITY_PINNED && b->id.bytes != 0)
+        return "400 Bad Request - Not a Pinned Client Priority consumer";
+    if (policy == PRIORITY_NONE) return NULL;
+    if (b->group.bytes == 0) return "400 Bad Request - Priority Group missing";
+    for (size_t i = 0; i < c->priority_group_count; i++) {
+        if (!text_equal(c->priority_groups[i], b->group)) continue;
+        if (b->id.bytes != 0 && b->id.bytes != JS_PIN_BYTES) return "423 Nats-Pin-Id mismatch";
+        return NULL;
+    }
+    return "400 Bad Request - Invalid Priority Group";
+}
+
+static int
+pull_decode(struct arena *j, struct text body, struct pull_body *out, char *error, size_t room)
+{
+    struct json_in_result result = {0};
+    uint64_t number;
+    *out = (struct pull_body){.batch = 1};
+    while (body.bytes != 0 && (body.at[0] == ' ' || body.at[0] == '\t')) {
+        body.at++;
+        body.bytes--;
+    }
+    if (body.bytes == 0) return 0;
+    if (body.at[0] != '{') {
+        if (!duration_digits(body, &number) || number > INT64_MAX) {
+            snprintf(error, room, "400 Bad Request - invalid batch");
+            return -1;
+        }
+        out->batch = number == 0 ? 1 : (int64_t)number;
+        return 0;
+    }
+    if (json_in_decode(j, body, &pull_table, out, &result) != 0) {
+        snprintf(error, room, "400 Bad Request - %.200s", result.error);
+        return -1;
+    }
+    if (out->batch <= 0) out->batch = 1;
+    return 0;
+}
+
+const char *pull_body_read(const struct consumer_config *c,
+                           struct arena *arena,
+                           struct text body,
+                           struct pull_body *out,
+                           char *buffer,
+                           size_t bytes)
+{
+    if (pull_decode(arena, body, out, buffer, bytes) != 0) return buffer;
+    const char *status = pull_refused(c, out, buffer, bytes);
+    return status != NULL ? status : pull_group_refused(c, out);
+}

@@ -1,0 +1,20 @@
+/* pull_body.h - the body of a pull request. */
+#pragma once
+
+#include "broker/js/common/js.h"
+#include "store/base/arena.h"
+
+struct pull_body {
+    int64_t batch, expires, max_bytes, idle_heartbeat, min_pending, min_ack_pending, priority;
+    bool no_wait;
+    struct text group, id;
+};
+
+/* Decodes and checks a body; its texts are in the arena. Returns NULL, or the status that refuses
+ * the request, which may be in the buffer. */
+const char *pull_body_read(const struct consumer_config *c,
+                           struct arena *arena,
+                           struct text body,
+                           struct pull_body *out,
+                           char *buffer,
+                           size_t bytes);
