@@ -21,7 +21,7 @@ def call(command, timeout=100, **kw):
 
 def build(tool, command, **kw):
     if shutil.which(tool) is None:
-        raise runner.Skip(f"{tool} isn't installed")
+        raise runner.Missing(f"{tool} isn't installed")
     os.makedirs(OUT, exist_ok=True)
     call(command, timeout=600, **kw)
 
@@ -29,7 +29,7 @@ def build(tool, command, **kw):
 @functools.cache
 def libnats():
     if not os.path.exists("/usr/include/nats/nats.h"):
-        raise runner.Skip("libnats-dev isn't installed")
+        raise runner.Missing("libnats-dev isn't installed")
     program = os.path.join(OUT, "libnats")
     build("gcc", ["gcc", "-O1", "-g", "-Wall", "-Wextra", "-std=gnu17", os.path.join(HERE, "libnats", "main.c"),
                   "-lnats", "-o", program])
@@ -61,7 +61,7 @@ def natsauth():
 def natsjs():
     folder = os.path.join(OUT, "natsjs")
     if shutil.which("node") is None:
-        raise runner.Skip("node isn't installed")
+        raise runner.Missing("node isn't installed")
     shutil.copytree(os.path.join(HERE, "natsjs"), folder, dirs_exist_ok=True)
     build("npm", ["npm", "install", "--no-audit", "--no-fund", "--silent"], cwd=folder)
     return ["node", "--experimental-websocket", os.path.join(folder, "main.mjs")]
@@ -80,10 +80,7 @@ def nats_cli():
 
 def nats_server():
     """A nats-server to compare with or to import from: $NATS_SERVER."""
-    program = os.environ.get("NATS_SERVER")
-    if not program:
-        raise runner.Skip("NATS_SERVER names no nats-server")
-    return program
+    return runner.program_from("NATS_SERVER")
 
 
 def bcrypt(password):

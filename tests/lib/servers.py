@@ -1,4 +1,5 @@
 """servers - server processes for tests: started with a folder and ports of their own, ended by their pid."""
+import errno
 import os
 import shutil
 import signal
@@ -9,23 +10,35 @@ import time
 import natsraw
 
 READY_S = 70.0  # a node that lacks much lets clients in after a minute at most
-_ports = set()
+_reservations = []
 
 
 def free_port():
-    """A port that nothing in this run was given before. Below the range that outgoing connections are given."""
+    """Reserves a free port, below the range that outgoing connections use.
+
+    The reservation is an abstract Unix socket named after the port. It keeps tests in other processes from choosing
+    the port while its server is down, and the kernel drops it when this process exits.
+    """
     while True:
-        with socket.socket() as s:
-            s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            port = 20000 + int.from_bytes(os.urandom(2), "big") % 12000
-            if port in _ports:
-                continue
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            _ports.add(port)
-            return port
+        port = 20000 + int.from_bytes(os.urandom(2), "big") % 12000
+        reservation = socket.socket(socket.AF_UNIX)
+        try:
+            reservation.bind(f"\0gannet-test-port-{port}")
+            with socket.socket() as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind(("127.0.0.1", port))
+        except OSError as error:
+            reservation.close()
+            if error.errno != errno.EADDRINUSE:
+                raise
+            continue
+        _reservations.append(reservation)
+        return port
+
+
+def release_ports():
+    while _reservations:
+        _reservations.pop().close()
 
 
 class Server:

@@ -1,0 +1,86 @@
+"""Sets up pytest: the `env` fixture, isolation, time limits, test order and the closing count."""
+
+import contextlib
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+from unittest import mock
+
+import pytest
+
+import network
+import runner
+import servers
+
+TESTS = Path(__file__).resolve().parent
+TIME_LIMIT_SECONDS = 180
+FAILED = pytest.StashKey[bool]()
+
+
+def pytest_addoption(parser):
+    parser.addoption("--server", default=str(TESTS.parent / "build" / "gannet"), help="the NATS server under test")
+    parser.addoption("--keep", action="store_true", help="keep logs and data of passed tests too (tests/out)")
+
+
+@pytest.fixture(autouse=True)
+def isolation(request):
+    """Restores the environment variables after a test, and gives an integration test its own network."""
+    private = request.path.parent.name == "integration" and not request.node.get_closest_marker("host_network")
+    with mock.patch.dict(os.environ), network.private_namespace() if private else contextlib.nullcontext():
+        yield
+    servers.release_ports()
+
+
+@pytest.fixture
+def env(request):
+    """Kills the servers of a test when it ends. A failed test leaves its logs and data in tests/out."""
+    name = request.path.stem.removesuffix("_test") + "." + request.node.name.removeprefix("test_")
+    folder = TESTS / "out" / re.sub(r"[^\w.-]", "_", name)
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    test_env = runner.Env(os.path.abspath(request.config.option.server), str(folder))
+    yield test_env
+    test_env.close()
+    if not request.node.stash.get(FAILED, False) and not request.config.option.keep:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item):
+    marker = item.get_closest_marker("time_limit")
+    seconds = marker.args[0] if marker else TIME_LIMIT_SECONDS
+    signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the test took more than {seconds} s"))
+    signal.alarm(seconds)
+    before = os.times()
+    yield
+    signal.alarm(0)
+    if "env" in item.funcargs:
+        item.funcargs["env"].close()  # The CPU time of a child counts only after the child has exited.
+    item.user_properties.append(("cpu_seconds", sum(os.times()[:4]) - sum(before[:4])))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item, call):
+    missing = call.excinfo.value if call.excinfo and call.excinfo.errisinstance(runner.Missing) else None
+    report = (yield).get_result()
+    if missing and os.environ.get("CI"):
+        report.outcome, report.longrepr = "failed", f"CI must run this test, but {missing}"
+    if report.failed:
+        item.stash[FAILED] = True
+        if "env" in item.funcargs:
+            report.sections.append(("logs and data", item.funcargs["env"].folder))
+
+
+def pytest_unconfigure(config):
+    """Prints the closing line that tests/run adds up."""
+    reporter = config.pluginmanager.get_plugin("terminalreporter")
+    if reporter is None or hasattr(config, "workerinput") or config.option.collectonly or not reporter.stats:
+        return
+
+    def count(*outcomes):
+        return sum(len(reporter.stats.get(outcome, [])) for outcome in outcomes)
+
+    passed, failed, skipped = count("passed", "xpassed"), count("failed", "error"), count("skipped", "xfailed")
+    reporter.write_line(f"{passed} passed, {failed} failed, {skipped} skipped")
