@@ -11,6 +11,7 @@ struct accounts;
 struct cluster_route;
 struct env;
 struct net;
+struct route_gate;
 struct stats_histogram;
 struct tls_conf;
 
@@ -58,6 +59,7 @@ struct broker_options {
     struct tls_conf *tls;     /* of clients; NULL: none. A reload may exchange it. */
     bool allow_non_tls;       /* plain clients are let in beside */
     const struct tls_conf *cluster_tls; /* of the links between nodes; for operators */
+    struct route_gate *route_gate;      /* Checks the credentials of other nodes; NULL: none. */
     const char *client_advertise;
     uint64_t max_payload, max_control_line, max_pending;
     uint32_t max_connections;
@@ -83,6 +85,7 @@ struct broker_options {
     const char *store_dir;
     int64_t js_max_memory, js_max_file;
     int64_t js_max_ack_pending, js_max_request_batch, js_duplicate_window_ns; /* 0: no limit */
+    int64_t js_default_max_consumers; /* Per stream, where nothing else limits them; <= 0: none. */
     const char *http_host;
     int http_port; /* -1: off; 0: any */
     int https_port;            /* the same over http_tls */

@@ -134,7 +134,7 @@ static void diff_fields(struct diff *d)
     for (size_t at = 0, count = 2; at < count; at++) {
         for (size_t i = 0; i < conf_keys_count; i++) {
             const struct conf_key *k = &conf_keys[i];
-            if (strcmp(k->section, todo[at].section) != 0 || k->effect >= CONF_ACCEPTED) continue;
+            if (!conf_keys_in(k, todo[at].section) || k->effect >= CONF_ACCEPTED) continue;
             size_t offset = todo[at].offset + k->offset;
             const uint8_t *a = (const uint8_t *)d->was + offset,
                           *b = (const uint8_t *)d->now + offset;

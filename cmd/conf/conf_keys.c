@@ -295,11 +295,20 @@ static struct text next_name(const char **names)
     return (struct text){.at = from, .bytes = bytes};
 }
 
+bool conf_keys_in(const struct conf_key *k, const char *section)
+{
+    const char *sections = k->section;
+    do {
+        if (text_equal(next_name(&sections), text_of(section))) return true;
+    } while (*sections != 0);
+    return false;
+}
+
 const struct conf_key *conf_keys_find(const char *section, const char *name)
 {
     size_t bytes = strlen(name);
     for (const struct conf_key *k = conf_keys; k < ARRAY_END(conf_keys); k++) {
-        if (strcmp(k->section, section) != 0) continue;
+        if (!conf_keys_in(k, section)) continue;
         const char *names = k->names;
         for (struct text t; (t = next_name(&names)).bytes != 0;) {
             if (t.bytes == bytes && strncasecmp(t.at, name, bytes) == 0) return k;
@@ -343,7 +352,7 @@ const char *conf_keys_nearest(const char *section, const char *name, char *buffe
     size_t best_distance = (wanted.bytes + 2) / 3; /* two of three letters changed are another word */
     if (best_distance > 3) best_distance = 3;
     for (const struct conf_key *k = conf_keys; k < ARRAY_END(conf_keys); k++) {
-        if (strcmp(k->section, section) != 0 || k->effect == CONF_REFUSED) continue;
+        if (!conf_keys_in(k, section) || k->effect == CONF_REFUSED) continue;
         const char *names = k->names;
         for (struct text t; (t = next_name(&names)).bytes != 0;) {
             size_t d = distance(wanted, t);

@@ -27,7 +27,7 @@ enum conf_effect {
 
 struct conf_loader;
 struct conf_key {
-    const char *section; /* "" at the top */
+    const char *section; /* "" at the top; "a|b": in each of them (conf_keys_in) */
     const char *names;   /* "max_connections|max_conn"; the first is the one shown */
     enum conf_type type;
     size_t offset;       /* in the section's struct */
@@ -40,6 +40,7 @@ struct conf_key {
 extern const struct conf_key conf_keys[];
 extern const size_t conf_keys_count;
 
+bool conf_keys_in(const struct conf_key *k, const char *section);
 const struct conf_key *conf_keys_find(const char *section, const char *name);
 /* The known key that looks most like it, or NULL. buffer holds the name. */
 const char *conf_keys_nearest(const char *section, const char *name, char *buffer, size_t bytes);

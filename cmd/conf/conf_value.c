@@ -351,7 +351,7 @@ void conf_value_defaults(struct conf_loader *l, const char *section, void *base)
     for (size_t at = 0, count = 1; at < count; at++) {
         for (size_t i = 0; i < conf_keys_count; i++) {
             const struct conf_key *k = &conf_keys[i];
-            if (strcmp(k->section, todo[at].section) != 0 || k->effect >= CONF_ACCEPTED) continue;
+            if (!conf_keys_in(k, todo[at].section) || k->effect >= CONF_ACCEPTED) continue;
             uint8_t *to = todo[at].base + k->offset;
             if (k->type == CONF_T_SECTION) {
                 CHECK(count < ARRAY_COUNT(todo));
