@@ -49,6 +49,7 @@ struct broker_options {
     const char *server_name;
     char server_id[64]; /* N + 55 base32 */
     const char *version;
+    const char *gannet_version, *git_commit; /* Of this build, for monitoring; NULL: not known. */
     const char *cluster_name; /* NULL: not clustered */
     const struct cluster_route *routes; /* as configured, shown in /varz */
     size_t route_count;

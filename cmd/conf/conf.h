@@ -108,6 +108,7 @@ struct conf_jetstream {
     int64_t disk_reserve;            /* free bytes that stay free; -1: a default; 0: none */
     int64_t scrub_rate;              /* bytes a second that are verified; -1: a default; 0: none */
     int64_t raft_log_max;            /* bytes of log that are kept; 0: a default */
+    int64_t memory_budget;           /* Bytes for caches and indexes; 0: a share of the machine's. */
     bool strict;
     struct conf_js_limits limits;
 };

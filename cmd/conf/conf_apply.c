@@ -11,6 +11,7 @@
 #include "cmd/conf/conf_links.h"
 #include "cmd/conf/conf_operator.h"
 #include "cmd/conf/ram.h"
+#include "cmd/version.h"
 #include "store/base/json_out.h"
 #include "store/base/limits.h"
 #include "store/base/units.h"
@@ -18,6 +19,8 @@
 #define SHARE_PERCENT 75 /* of memory and free disk, as nats-server takes them */
 #define AUTH_TIMEOUT_NS ((int64_t)(2 * NS_PER_S)) /* when nothing is said */
 #define TLS_AUTH_NS ((int64_t)NS_PER_S)
+#define BUDGET_BYTES_MAX MIB(512) /* Holds about two million subjects; more are read from disk. */
+#define BUDGET_SHARE 8            /* The default budget is this fraction of the memory. */
 #define DISK_UNKNOWN_BYTES (INT64_C(1) << 40)
 #define FILES_OTHER 192 /* descriptors for the log, links to peers, who asks over HTTP */
 
@@ -258,6 +261,13 @@ static int64_t disk_share(struct env *env, const char *dir)
     }
 }
 
+static uint64_t memory_budget(const struct conf_jetstream *js)
+{
+    if (js->memory_budget != 0) return (uint64_t)js->memory_budget;
+    uint64_t part = ram_bytes() / BUDGET_SHARE;
+    return part < BUDGET_BYTES_MAX ? part : BUDGET_BYTES_MAX;
+}
+
 static void apply_jetstream(const struct conf *c,
                             struct env *env,
                             struct conf_applied *a,
@@ -275,6 +285,7 @@ static void apply_jetstream(const struct conf *c,
     o->broker.js_duplicate_window_ns = js->limits.duplicate_window_ns;
     o->broker.js_max_memory = memory_share(); /* unless said otherwise: conf_apply_limits */
     o->scrub_rate = js->scrub_rate;
+    o->budget_bytes = memory_budget(js);
     o->disk_reserve = js->disk_reserve;
     o->broker.js_max_file = disk_share(env, a->store_dir);
 }
@@ -399,6 +410,8 @@ int conf_apply(struct conf *c, struct env *env, struct conf_applied *a, struct n
     struct broker_options *b = &o->broker;
     *a = (struct conf_applied){0};
     b->server_name = c->server_name;
+    b->gannet_version = VERSION_GANNET;
+    b->git_commit = version_commit();
     b->host = c->listen.host;
     b->port = port_or_any(c->listen.port);
     b->http_host = c->http.host != NULL    ? c->http.host

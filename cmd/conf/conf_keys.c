@@ -129,6 +129,7 @@ const struct conf_key conf_keys[] = {
     KEY("jetstream", "disk_reserve",               SIZE,   IN(conf_jetstream, disk_reserve),       "-1",       -1, INT64_MAX,                   RESTART),
     KEY("jetstream", "scrub_rate",                 SIZE,   IN(conf_jetstream, scrub_rate),         "-1",       -1, INT64_MAX,                   RESTART),
     KEY("jetstream", "raft_log_max",               SIZE,   IN(conf_jetstream, raft_log_max),       "0",        0, INT64_MAX,                    RESTART),
+    KEY("jetstream", "memory_budget",              SIZE,   IN(conf_jetstream, memory_budget),      NULL,       MIB(16), INT64_MAX,              RESTART),
     KEY("jetstream", "domain",                     TEXT,   IN(conf_jetstream, domain),             NULL,       0, 0,                            RESTART),
     KEY("jetstream", "strict",                     BOOL,   IN(conf_jetstream, strict),             "true",     0, 0,                            RESTART),
     SECTION("jetstream", "limits",                 IN(conf_jetstream, limits),                     "jetstream.limits",                          RESTART),
