@@ -106,6 +106,7 @@ void propose_free(struct group *g)
     for (struct list_node *n; (n = list_pop_front(&p->kept)) != NULL;) {
         batch_free(CONTAINER_OF(n, struct batch, node));
     }
+    if (p->applying != NULL) batch_free(p->applying);
     proposals_unlink(&p->open);
     writer_free(&p->writer);
     origins_free(&p->origins);
@@ -255,7 +256,8 @@ uint64_t propose_newest(const struct group *g)
 bool propose_passed(const struct group *g, uint64_t number)
 {
     const struct propose *p = &g->propose;
-    return kept_first(p) > number;
+    /* Apply can pause inside a batch, which has left `kept` by then. */
+    return (p->applying != NULL ? p->applying->number : kept_first(p)) > number;
 }
 
 static void renumber(struct group *g, struct batch *b)

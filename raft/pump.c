@@ -71,7 +71,7 @@ static void pass_change(struct group *g, log_index i, struct slice bytes)
 static int apply_command(struct group *g, log_index i, log_term term, struct slice payload)
 {
     int rc = g->o.sm.apply(g->o.sm.ctx, i, term, payload);
-    if (rc == E_AGAIN) return rc;
+    if (rc == E_AGAIN || rc == E_BUSY) return rc;
     if (rc != 0) FATAL(EXIT_BUG, "apply of %llu: %s", (unsigned long long)i, err_text(rc));
     pump_stamp(g, payload);
     propose_entry_applied(g);
@@ -92,10 +92,10 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
     if (rc != 0) FATAL(EXIT_BUG, "the payload of %llu is gone", (unsigned long long)i);
     if (log_type_at(g->log, i) == LOG_COMMAND) {
         rc = apply_command(g, i, term, payload);
-        if (rc == E_AGAIN) {
+        if (rc != 0) {
             p->pending = payload;
             p->refused = true;
-            if (!again) p->waits = env_mono(g->env);
+            if (!again || rc == E_BUSY) p->waits = env_mono(g->env);
             return rc;
         }
     } else {

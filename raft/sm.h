@@ -14,7 +14,7 @@ struct sm {
     int64_t (*time)(void *ctx, int64_t *skipped_ns);
     /* Applies one committed command entry; entries come once each, in order. 0, or E_AGAIN: not now
      * (a page must be read first, the store is full); nothing was applied and group_sm_ready says
-     * when to call again. */
+     * when to call again. E_BUSY: the same, but a part was applied; the next call continues. */
     int (*apply)(void *ctx, log_index index, log_term term, struct slice payload);
     /* An entry without commands (barrier, configuration) passed; keeps the applied index moving. */
     void (*pass)(void *ctx, log_index index, log_term term);

@@ -15,6 +15,7 @@
 #include "store/scrub.h"
 
 #define NODE_IDLE_FLUSH_NS (10 * NS_PER_S)
+#define NODE_APPLY_WORK 16384 /* Of state_work between two pauses: about 5 ms. */
 #define NODE_SCRUB_MIN                                                                             \
     MIB(1) /* a second: what is smaller than 86 GB is read more often than daily */
 #define NODE_SCRUB_S (24 * 60 * 60)
@@ -84,17 +85,29 @@ static void applied(struct node *n, log_index index)
     if (index % DIGEST_WATCH_EVERY == 0 && n->digests != NULL)
         digest_watch_tell(n->digests, index, state_digest(n->state));
 }
+static void apply_resume(struct env_timer *t)
+{
+    struct node *n = CONTAINER_OF(t, struct node, apply_resume);
+    uint64_t share = n->o.apply_work != 0 ? n->o.apply_work : NODE_APPLY_WORK;
+    n->apply_until = state_work(n->state) + share;
+    group_sm_ready(n->group);
+}
+/* When apply has used its share of work, the loop serves sockets and timers before it continues. */
 static int sm_apply(void *ctx, log_index index, log_term term, struct slice payload)
 {
     struct node *n = ctx;
-    if (store_busy(n->store)) {
+    struct store_at at = {.index = index, .term = term};
+    if (!state_paused(n->state) && store_busy(n->store)) {
         node_flush_start(&n->flush);
         return E_AGAIN;
     }
     if (store_reading(n->store)) return E_AGAIN;
-    state_apply(n->state, index, term, payload);
-    store_applied(n->store, (struct store_at){.index = index, .term = term}, payload.bytes);
-    if (store_flush_due(n->store)) node_flush_start(&n->flush);
+    if (!state_apply_some(n->state, at, payload, n->apply_until)) {
+        env_timer_start(&n->apply_resume, 0);
+        return E_BUSY;
+    }
+    store_applied(n->store, at, payload.bytes);
+    if (n->flush.wanted || store_flush_due(n->store)) node_flush_start(&n->flush);
     applied(n, index);
     return 0;
 }
@@ -428,6 +441,7 @@ int node_open(const struct node_options *o, struct node **out)
     n->o.broker.net = o->net;
     if (n->o.broker.server_name == NULL) n->o.broker.server_name = n->o.broker.server_id;
     env_timer_init(o->env, &n->idle_flush, idle_flush);
+    env_timer_init(o->env, &n->apply_resume, apply_resume);
     n->watcher.origin_ctx = n;
     n->flush =
         (struct node_flush){.durable = flush_durable, .checkpoint = flush_checkpoint, .ctx = n};
@@ -499,6 +513,7 @@ static void stop_flushed(void *ctx, struct store_at at)
     repair_free(n->repair);
     digest_watch_free(n->digests);
     n->digests = NULL;
+    env_timer_stop(&n->apply_resume);
     if (n->group != NULL) group_close(n->group);
     n->group = NULL;
     node_catchup_stop(n->catchup);

@@ -32,6 +32,7 @@ struct node_options {
     const struct cluster_route *routes;
     size_t route_count;
     uint64_t budget_bytes, log_bytes_max;
+    uint64_t apply_work; /* Work after which apply pauses for the loop; 0 for the default. */
     int64_t disk_reserve; /* free bytes below which publishes are refused; -1: a share; 0: never */
     int64_t scrub_rate; /* bytes a second of store and of log that are verified; -1: a default; 0: none */
     /* This process must start again, as it was started: a checkpoint takes the place of its state,

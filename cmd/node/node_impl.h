@@ -34,7 +34,8 @@ struct node {
     struct node_flush flush;
     struct node_listen listen;
     bool stopping;
-    struct env_timer idle_flush;
+    struct env_timer idle_flush, apply_resume;
+    uint64_t apply_until; /* The state_work at which apply pauses next. */
     char urls[300];
     void (*stopped)(void *ctx);
     void *stopped_ctx;

@@ -1,16 +1,11 @@
-/* apply.c - an entry's batches and commands, in order; results and wake-ups out.
- *
- * The happy path: state_apply reads the entry's time, takes each batch whose number is its origin's
- * next, runs its commands through the table and reports one result each. A batch that isn't the
- * next was applied before (its results were given then) or came before its turn (its origin sends
- * it again): it is passed over, and nobody is told. What can't be decoded was committed all the
+/* apply.c - one command: the table of commands, their results and what they leave to be flushed.
+ * apply_entry.c takes them out of entries. A command that can't be decoded was committed all the
  * same, so the node stops. */
 #include "store/state/apply.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/err_exit.h"
 #include "store/state/digest.h"
@@ -130,11 +125,6 @@ void apply_dirty_account(struct state *s, struct account *account)
     if (!list_linked(&account->dirty)) list_push_back(&s->dirty_accounts, &account->dirty);
 }
 
-static void dirty_origin(struct state *s, struct origin *o)
-{
-    if (!list_linked(&o->dirty)) list_push_back(&s->dirty_origins, &o->dirty);
-}
-
 void apply_counted(struct stream *s, uint64_t bytes_before, uint64_t bytes_after)
 {
     struct account *account = s->apply->account;
@@ -176,7 +166,7 @@ static void apply_level(struct apply *a, struct reader fields)
     if (c.level > a->state->level) a->state->level = c.level;
 }
 
-static void run_command(struct state *s, struct slice payload, uint8_t type, struct reader fields)
+void apply_command(struct state *s, struct slice payload, uint8_t type, struct reader fields)
 {
     struct apply a = {.state = s, .payload = payload, .result = {.detail = ""}};
     uint8_t level = 1;
@@ -193,102 +183,4 @@ static void run_command(struct state *s, struct slice payload, uint8_t type, str
         commands[type].run(&a, fields);
     }
     finish_command(&a, type);
-}
-
-#define PREFETCH_SUBJECTS 1024 /* fewer are in the cache anyway */
-
-/* What the next commands' subjects will touch. Stops at what isn't a publish to a stream of many
- * subjects: this is worth its while only where it is the rule. Returns the commands looked at. */
-static unsigned prefetch(struct state *s, struct reader batch)
-{
-    struct store_stream *streams[STORE_PREFETCH_MAX];
-    struct text subjects[STORE_PREFETCH_MAX];
-    unsigned count = 0;
-    for (; count < STORE_PREFETCH_MAX && reader_left(&batch) > 0; count++) {
-        uint32_t bytes = reader_u32(&batch), id;
-        struct reader fields = reader_sub(&batch, bytes);
-        uint8_t type = reader_u8(&fields);
-        if (fields.bad || type != COMMAND_PUBLISH) break;
-        if (entry_peek_publish(fields, &id, &subjects[count]) != 0) break;
-        struct stream *stream = state_stream_by_id(s, id);
-        if (stream == NULL || store_subject_count(stream->store) < PREFETCH_SUBJECTS) break;
-        streams[count] = stream->store;
-    }
-    if (count == 0) return STORE_PREFETCH_MAX;
-    store_prefetch(streams, subjects, count);
-    return count;
-}
-
-static void run_batch(struct state *s, struct slice payload, struct reader batch)
-{
-    unsigned ahead = 0;
-    while (reader_left(&batch) > 0) {
-        if (ahead == 0) ahead = prefetch(s, batch);
-        ahead--;
-        uint32_t bytes = reader_u32(&batch);
-        struct reader fields = reader_sub(&batch, bytes);
-        uint8_t type = reader_u8(&fields);
-        if (batch.bad || fields.bad) apply_undecodable(s, "a command's length");
-        run_command(s, payload, type, fields);
-    }
-}
-
-/* ---- batches ---- */
-
-/* An origin's batches are numbered from 1 in each incarnation. A later incarnation retires the
- * earlier one, whose batches may still come out of the log behind it: they are refused. */
-static bool take_batch(struct state *s, node_id node, uint64_t incarnation, uint64_t number)
-{
-    struct origin *o = map_get_u64(&s->origins, node);
-    if (o == NULL) {
-        if (number != 1) return false;
-        o = check_alloc(sizeof *o);
-        o->node = node;
-        map_put_u64(&s->origins, node, o);
-    } else if (incarnation == o->incarnation) {
-        bool repeat = number <= o->number;
-        if (number != o->number + 1 && !(BUG_ORIGIN_REPEAT && repeat)) return false;
-    } else if (incarnation < o->incarnation || number != 1) {
-        return false;
-    }
-    o->incarnation = incarnation;
-    o->number = number;
-    dirty_origin(s, o);
-    return true;
-}
-
-static void apply_batch(struct state *s, struct slice payload, struct reader *r)
-{
-    node_id node = reader_u64(r);
-    uint64_t incarnation = reader_u64(r), number = reader_u64(r);
-    uint32_t bytes = reader_u32(r);
-    struct reader batch = reader_sub(r, bytes);
-    if (r->bad || batch.bad) apply_undecodable(s, "a batch");
-    if (!take_batch(s, node, incarnation, number)) return;
-    WATCH_ORIGIN(s, batch, node, incarnation, number);
-    run_batch(s, payload, batch);
-    WATCH_ORIGIN(s, batch_done);
-}
-
-void state_apply(struct state *s, log_index index, log_term term, struct slice payload)
-{
-    CHECK(index > s->at.index);
-    struct reader r = reader_of(payload.at, payload.bytes);
-    uint8_t format = reader_u8(&r);
-    int64_t time_ns = reader_i64(&r), skipped_ns = reader_i64(&r);
-    if (r.bad || format != ENTRY_FORMAT) apply_undecodable(s, "the head");
-    /* Leaders don't stamp backwards, but a stream's times must ascend whatever they do. */
-    if (time_ns > s->now_ns) s->now_ns = time_ns;
-    age_clock_skip(&s->age, s->now_ns, skipped_ns);
-    WATCH(s, entry);
-    while (reader_left(&r) > 0)
-        apply_batch(s, payload, &r);
-    if (r.bad) apply_undecodable(s, "a batch");
-    s->at = (struct store_at){.index = index, .term = term};
-}
-
-void state_pass(struct state *s, log_index index, log_term term)
-{
-    CHECK(index > s->at.index);
-    s->at = (struct store_at){.index = index, .term = term};
 }

@@ -1,6 +1,6 @@
 /* apply.h - the inside of the state machine: what only store/state/ sees. state.h is its face.
  *
- * An entry comes in at state_apply, apply_batch takes its commands one by one through a table, and
+ * An entry comes in at state_apply, apply_entry.c takes its commands one by one to a table, and
  * each family has its file. What a command changes is marked dirty and written by rows.c at the
  * next flush. */
 #pragma once
@@ -78,10 +78,22 @@ struct stream_apply {
     struct list_node dirty;
 };
 
+/* The entry that is being applied. */
+struct apply_entry {
+    log_index index;        /* 0 between entries. */
+    struct reader batches;  /* Those after the current batch. */
+    struct reader commands; /* The rest of the current batch. */
+    node_id origin;         /* The current batch's node, with its incarnation. */
+    uint64_t incarnation;
+    unsigned prefetched; /* Commands ahead whose rows were asked for. */
+};
+
 struct state {
     struct store *store;
     const struct state_watcher *watcher;
     struct store_at at;
+    struct apply_entry entry;
+    uint64_t work; /* Commands and consumers touched so far; local, see state_work. */
     int64_t now_ns;
     struct age_clock age;
     uint64_t digest;
@@ -113,6 +125,8 @@ struct apply {
 };
 
 /* ---- apply.c ---- */
+/* Runs one command and reports its result. */
+void apply_command(struct state *s, struct slice payload, uint8_t type, struct reader fields);
 /* Ends the node: the log holds what this version can't understand, or the disk lost what it needs.
  */
 _Noreturn void apply_undecodable(const struct state *s, const char *what);

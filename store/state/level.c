@@ -9,7 +9,11 @@
  *      next sequence; a TERM settles all before it where an ack does; a
  *      restore takes sealed streams, and takes it that a consumer's filters changed; a copy
  *      passes over what is larger than its whole stream; a rollup is never one too many of its
- *      subject; a sweep passes a gap at once */
+ *      subject; a sweep passes a gap at once
+ *   4  retention.h: given-up messages, mirrors and sources keep a message; a removed source keeps
+ *      its position; copied messages follow the rules of published ones; a start beyond the end;
+ *      filters that overlap in part; a moved push consumer; a fired message leaves a schedule on
+ *      its target */
 #include "store/state/level.h"
 
 const struct level_build level_build = {

@@ -95,7 +95,7 @@ static void flushed(void *ctx, struct store_at at)
 
 int state_flush(struct state *s, void (*done)(void *ctx, struct store_at at), void *ctx)
 {
-    if (s->flushing) return E_BUSY;
+    if (s->flushing || state_paused(s)) return E_BUSY;
     s->flush_done = done;
     s->flush_ctx = ctx;
     int rc = store_flush(s->store, s->at, collect, flushed, s);

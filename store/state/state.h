@@ -101,6 +101,12 @@ void state_close(struct state *s);
 /* Applies one committed entry. The bytes lie in payload, which is kept by reference where messages
  * need it. An entry that can't be decoded is FATAL. */
 void state_apply(struct state *s, log_index index, log_term term, struct slice payload);
+/* Applies an entry until state_work reaches `until`. Returns false if it paused: the caller keeps the
+ * payload and calls again with the same entry. A paused state can be read, but not flushed. */
+NODISCARD bool state_apply_some(struct state *s, struct store_at at, struct slice payload, uint64_t until);
+bool state_paused(const struct state *s);
+/* Returns a growing count of what this replica has touched: commands, consumers, rows and blocks. */
+uint64_t state_work(const struct state *s);
 /* An entry without commands (barrier, configuration): only the applied index moves. */
 void state_pass(struct state *s, log_index index, log_term term);
 struct store_at state_at(const struct state *s);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/base/err.h"
 #include "tests/lib/step_env.h"
 
 #define BUDGET_BYTES MIB(8)
@@ -172,8 +173,12 @@ void state_world_crash(struct state_world *w)
     step_env_run_all(w->env);
     mem_kv_crash(w->kv);
     open_state(w);
-    for (log_index i = state_at(w->state).index + 1; i <= w->last; i++)
-        state_apply(w->state, i, 1, w->entries[i]);
+    /* The replay pauses after every command, and must come to the same state. */
+    for (log_index i = state_at(w->state).index + 1; i <= w->last; i++) {
+        struct store_at at = {.index = i, .term = 1};
+        while (!state_apply_some(w->state, at, w->entries[i], state_work(w->state) + 1))
+            CHECK_EQ(state_flush(w->state, NULL, NULL), E_BUSY);
+    }
 }
 
 /* ---- entries ---- */

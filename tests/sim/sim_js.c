@@ -75,6 +75,7 @@ static void fill_options(struct js_node *n)
         .routes = routes,
         .route_count = w->nodes,
         .budget_bytes = MIB(4),
+        .apply_work = n->number % 2 == 0 ? 0 : 2 * n->number, /* Replicas pause at other places. */
         .log_bytes_max = w->log_bytes_max,
         .disk_reserve = w->fills ? (int64_t)FAULT_RESERVE : 0,
         .restart = restart,
