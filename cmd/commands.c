@@ -58,10 +58,7 @@ static int run_health(const struct flags *f)
 
 static int run_version(const struct flags *f)
 {
-    if (strcmp(f->program, "gannet") == 0)
-        printf("gannet: v%s, as nats-server v%s\n", VERSION_GANNET, VERSION_NATS);
-    else
-        printf("nats-server: v%s\n", VERSION_NATS);
+    version_print(f->program);
     return 0;
 }
 
@@ -77,7 +74,7 @@ static const struct command {
     {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
     {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
-    {"version", NULL,         run_version, "Show the version"},
+    {"version", NULL,         run_version, "Show the version and the commit"},
     /* clang-format on */
 };
 
@@ -123,7 +120,8 @@ int commands_main(int argc, char **argv)
         flags_usage_tls(stdout, f.program);
         return 0;
     case FLAGS_VERSION:
-        return run_version(&f);
+        version_print_line(f.program);
+        return 0;
     case FLAGS_SIGNAL:
         return send_signal(&f);
     case FLAGS_RUN:

@@ -16,7 +16,6 @@
 
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
-#include "cmd/conf/ram.h"
 #include "cmd/flags.h"
 #include "cmd/node/node.h"
 #include "cmd/ocis.h"
@@ -28,9 +27,6 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/rocks_room.h"
-
-#define BUDGET_BYTES_MAX MIB(512) /* subjects beyond it, some two millions, are read again */
-#define BUDGET_SHARE 8            /* of the memory that there is (store.md 2) */
 
 struct program {
     const struct flags *flags;
@@ -55,12 +51,6 @@ kv_open(void *ctx, struct env *env, const char *dir, uint64_t cache_bytes, struc
     return kv_rocks_open(env, dir, cache_bytes, out);
 }
 
-static uint64_t default_budget(void)
-{
-    uint64_t share = ram_bytes() / BUDGET_SHARE;
-    return share < BUDGET_BYTES_MAX ? share : BUDGET_BYTES_MAX;
-}
-
 /* ---- running ---- */
 
 static void say_start(const struct program *p)
@@ -68,7 +58,7 @@ static void say_start(const struct program *p)
     const struct broker_options *b = &p->options.broker;
     LOG(INF, "Starting nats-server");
     LOG(INF, "  Version:  %s", b->version);
-    LOG(INF, "  Git:      [gannet %s]", VERSION_GANNET);
+    LOG(INF, "  Git:      [gannet %s %s]", VERSION_GANNET, version_commit());
     if (b->cluster_name != NULL) LOG(INF, "  Cluster:  %s", b->cluster_name);
     LOG(INF, "  Name:     %s", b->server_name == NULL ? b->server_id : b->server_name);
     LOG(INF, "  ID:       %s", b->server_id);
@@ -334,7 +324,6 @@ static int run(struct program *p)
     o->env = p->env;
     o->net = p->net;
     o->kv_open = kv_open;
-    o->budget_bytes = default_budget();
     o->ready = on_ready;
     o->restart = on_restart;
     o->closing = on_closing;
