@@ -6,12 +6,27 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cmd/conf/conf_text.h"
 #include "cmd/conf/conf_tree.h"
 #include "store/base/json_in.h"
 
+/* Returns the character at `at` as conf_lex_peek does; *bytes is its size. */
+static int char_at(const char *at, const char *end, size_t *bytes)
+{
+    *bytes = 1;
+    if (at >= end) return -1;
+    if ((unsigned char)*at < 0x80) return *at;
+    size_t space = conf_text_odd_space(at, end);
+    size_t line_end = conf_text_odd_line_end(at, end);
+    if (space + line_end == 0) return (unsigned char)*at;
+    *bytes = space + line_end;
+    return space != 0 ? ' ' : '\n';
+}
+
 int conf_lex_peek(const struct conf_lex *l)
 {
-    return l->at < l->end ? (unsigned char)*l->at : -1;
+    size_t bytes = 0;
+    return char_at(l->at, l->end, &bytes);
 }
 
 int conf_lex_peek_second(const struct conf_lex *l)
@@ -21,9 +36,10 @@ int conf_lex_peek_second(const struct conf_lex *l)
 
 int conf_lex_next(struct conf_lex *l)
 {
-    int c = conf_lex_peek(l);
+    size_t bytes = 0;
+    int c = char_at(l->at, l->end, &bytes);
     if (c < 0) return c;
-    l->at++;
+    l->at += bytes;
     if (c == '\n') {
         l->line++;
         l->line_start = l->at;
@@ -38,7 +54,7 @@ int conf_lex_column(const struct conf_lex *l)
 
 static bool is_blank(int c)
 {
-    return c == ' ' || c == '\t' || c == '\r';
+    return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v';
 }
 
 void conf_lex_skip_blanks(struct conf_lex *l)
@@ -140,6 +156,26 @@ static const char *take_escape(struct conf_lex *l, char *to, size_t *bytes)
     return NULL;
 }
 
+/* Copies the text up to `end`, resolving escapes; all other bytes stay as they are. */
+static const char *
+take_until(struct conf_lex *l, const char *end, struct arena *a, const char **out)
+{
+    char *to = arena_alloc(a, (size_t)(end - l->at) + 1);
+    size_t bytes = 0;
+    while (l->at < end) {
+        const char *from = l->at;
+        if (conf_lex_next(l) == '\\' && l->at < end) {
+            const char *wrong = take_escape(l, to, &bytes);
+            if (wrong != NULL) return wrong;
+            continue;
+        }
+        memcpy(to + bytes, from, (size_t)(l->at - from));
+        bytes += (size_t)(l->at - from);
+    }
+    *out = to;
+    return NULL;
+}
+
 static const char *take_escaped(struct conf_lex *l, struct arena *a, const char **out)
 {
     conf_lex_next(l);
@@ -148,20 +184,9 @@ static const char *take_escaped(struct conf_lex *l, struct arena *a, const char 
     while (end < l->end && *end != '"')
         end += *end == '\\' && end + 1 < l->end ? 2 : 1;
     if (end >= l->end) return "a string isn't closed: \" is missing";
-    char *to = arena_alloc(a, (size_t)(end - l->at) + 1);
-    size_t bytes = 0;
-    while (l->at < end) {
-        int c = conf_lex_next(l);
-        if (c != '\\') {
-            to[bytes++] = (char)c;
-            continue;
-        }
-        const char *wrong = take_escape(l, to, &bytes);
-        if (wrong != NULL) return wrong;
-    }
-    conf_lex_next(l);
-    *out = to;
-    return NULL;
+    const char *wrong = take_until(l, end, a, out);
+    if (wrong == NULL) conf_lex_next(l);
+    return wrong;
 }
 
 /* From ( to a line that holds nothing but ). */
@@ -204,26 +229,20 @@ static const char *skip_function(const char *at, const char *end)
     return NULL;
 }
 
+/* A Unicode space inside a word is part of it, as in nats-server; one at its end is a blank. */
 static const char *take_word(struct conf_lex *l, struct arena *a, const char **out)
 {
+    struct conf_lex ahead = *l;
     const char *end = l->at;
-    while (end < l->end && !ends_word((unsigned char)*end)) {
-        const char *behind = skip_function(end, l->end);
-        end = behind != NULL ? behind : end + 1;
+    for (;;) {
+        while (conf_text_odd_space(ahead.at, ahead.end) != 0)
+            conf_lex_next(&ahead);
+        if (ends_word(conf_lex_peek(&ahead))) break;
+        if (ahead.at != end && conf_lex_at_comment(&ahead)) break;
+        const char *behind = skip_function(ahead.at, ahead.end);
+        end = ahead.at = behind != NULL ? behind : ahead.at + 1;
     }
-    char *to = arena_alloc(a, (size_t)(end - l->at) + 1);
-    size_t bytes = 0;
-    while (l->at < end) {
-        int c = conf_lex_next(l);
-        if (c != '\\' || l->at >= end) {
-            to[bytes++] = (char)c;
-            continue;
-        }
-        const char *wrong = take_escape(l, to, &bytes);
-        if (wrong != NULL) return wrong;
-    }
-    *out = to;
-    return NULL;
+    return take_until(l, end, a, out);
 }
 
 const char *conf_lex_key(struct conf_lex *l, struct arena *a, const char **key)
@@ -321,25 +340,26 @@ static const char *classify_number(struct conf_node *out, bool *done)
     return NULL;
 }
 
+/* Returns the end of the digits at `at`, or NULL if there is none. */
+static const char *skip_digits(const char *at)
+{
+    size_t count = strspn(at, "0123456789");
+    return count == 0 ? NULL : at + count;
+}
+
+/* Templates and JSON encoders write whole numbers as 2097152.0 or 2.097152e+06; those are CONF_INT.
+ */
 static bool classify_float(struct conf_node *out)
 {
-    const char *at = out->text + (out->text[0] == '-');
-    if (!is_digit(*at)) return false;
-    while (is_digit(*at))
-        at++;
-    if (*at++ != '.' || !is_digit(*at)) return false;
-    while (is_digit(*at))
-        at++;
-    if (*at == 'e' || *at == 'E') {
-        at++;
-        if (*at == '+' || *at == '-') at++;
-        if (!is_digit(*at)) return false;
-        while (is_digit(*at))
-            at++;
-    }
-    if (*at != 0) return false;
-    out->kind = CONF_FLOAT;
+    const char *at = skip_digits(out->text + (out->text[0] == '-'));
+    if (at != NULL && *at == '.') at = skip_digits(at + 1);
+    if (at != NULL && (*at == 'e' || *at == 'E'))
+        at = skip_digits(at + 1 + (at[1] == '+' || at[1] == '-'));
+    if (at == NULL || *at != 0) return false;
     out->real = strtod(out->text, NULL);
+    bool whole = out->real > -9e18 && out->real < 9e18 && (double)(int64_t)out->real == out->real;
+    out->kind = whole ? CONF_INT : CONF_FLOAT;
+    out->number = whole ? (int64_t)out->real : 0;
     return true;
 }
 

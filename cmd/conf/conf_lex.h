@@ -16,7 +16,7 @@ struct conf_lex {
     int line;
 };
 
-/* The next character, or -1. */
+/* The next byte, or -1. A Unicode space reads as ' ' and a Unicode line separator as '\n'. */
 int conf_lex_peek(const struct conf_lex *l);
 int conf_lex_peek_second(const struct conf_lex *l);
 int conf_lex_next(struct conf_lex *l);

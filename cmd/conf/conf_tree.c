@@ -10,27 +10,26 @@
  * scalar, or a closing bracket, after_value() sees that nothing else follows on the line. */
 #include "cmd/conf/conf_tree.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "cmd/conf/conf_lex.h"
+#include "cmd/conf/conf_repeat.h"
+#include "cmd/conf/conf_text.h"
 #include "store/base/err.h"
 #include "store/base/units.h"
 
 struct source {
     struct conf_lex lex;
-    bool value;   /* the text of a variable: one value and nothing else */
-    bool started; /* something but blanks and comments was there */
-    bool braces;  /* the whole text stands in { }, as JSON */
-    size_t depth; /* of `open` when it began */
-    char *owned;  /* malloc'd text of a file */
+    bool value;            /* the text of a variable: one value and nothing else */
+    bool started;          /* something but blanks and comments was there */
+    uint32_t nodes_before; /* of the tree when it began */
+    bool braces;           /* the whole text stands in { }, as JSON */
+    size_t depth;          /* of `open` when it began */
+    char *owned;           /* malloc'd text of a file */
 };
 
 struct parser {
@@ -42,6 +41,7 @@ struct parser {
     uint32_t nodes;
     /* The key that waits for its value, and where it stands. */
     const char *key, *file;
+    const char *variable; /* the first $name on the way to that value */
     int line, column;
 };
 
@@ -91,6 +91,18 @@ static int fail_char(struct parser *p, const char *expected)
     return fail(p, text);
 }
 
+void conf_tree_warn(struct conf_tree *t, const struct conf_node *n, const char *fmt, ...)
+{
+    char text[400];
+    va_list args;
+    if (t->warning_count == CONF_TREE_WARNINGS_MAX) return;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    t->warnings[t->warning_count++] =
+        arena_print(&t->arena, "%s:%d:%d: %s", n->file, n->line, n->column, text);
+}
+
 /* ---- nodes ---- */
 
 /* Appends to the innermost open container; *out is part of the tree from here on. */
@@ -124,6 +136,7 @@ static struct conf_node *node_new(struct parser *p, enum conf_kind kind)
     node->kind = kind;
     node->weight = 1;
     node->key = p->key;
+    node->variable = p->variable;
     node->file = p->file;
     node->line = p->line;
     node->column = p->column;
@@ -153,7 +166,8 @@ push_source(struct parser *p, const char *file, struct text text, char *owned, b
                              : "files include each other without end");
     }
     struct source *s = &p->sources[p->source_count++];
-    *s = (struct source){.value = value, .depth = p->depth, .owned = owned};
+    *s = (struct source){
+        .value = value, .nodes_before = p->nodes, .depth = p->depth, .owned = owned};
     s->lex = (struct conf_lex){
         .file = file, .at = text.at, .end = text.at + text.bytes, .line_start = text.at, .line = 1};
     return 0;
@@ -163,36 +177,6 @@ static void pop_source(struct parser *p)
 {
     free(top_source(p)->owned);
     p->source_count--;
-}
-
-/* The whole file in malloc'd memory, or NULL and an E_. */
-static char *read_file(const char *path, size_t *bytes, int *rc)
-{
-    struct stat info;
-    char *text = NULL;
-    *rc = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &info) != 0) {
-        *rc = err_from_errno(errno);
-    } else if (!S_ISREG(info.st_mode) && !S_ISFIFO(info.st_mode) && !S_ISCHR(info.st_mode)) {
-        *rc = E_INVAL;
-    } else {
-        /* Not by its size: a pipe has none, and a file may be written meanwhile. */
-        size_t room = 0;
-        ssize_t n;
-        *bytes = 0;
-        do {
-            if (room - *bytes < 4096) text = check_realloc(text, room = room * 2 + 8192);
-            n = read(fd, text + *bytes, room - *bytes);
-            if (n > 0) *bytes += (size_t)n;
-        } while ((n > 0 && *bytes <= CONF_TREE_FILE_BYTES_MAX) || (n < 0 && errno == EINTR));
-        if (n < 0) *rc = err_from_errno(errno);
-        if (*bytes > CONF_TREE_FILE_BYTES_MAX) *rc = E_TOOBIG;
-    }
-    if (fd >= 0) close(fd);
-    if (*rc == 0) return text;
-    free(text);
-    return NULL;
 }
 
 /* Relative to the file that includes it. */
@@ -207,17 +191,17 @@ static const char *include_path(struct parser *p, const char *name)
 static int include(struct parser *p)
 {
     struct conf_node name = {0};
-    size_t bytes = 0;
-    int rc;
+    struct conf_text text;
     struct conf_lex *l = lex_of(p);
     int line = l->line, column = conf_lex_column(l);
     const char *wrong = conf_lex_scalar(l, &p->tree->arena, &name);
     if (wrong != NULL) return fail(p, wrong);
     const char *path = include_path(p, name.text);
-    char *text = read_file(path, &bytes, &rc);
-    if (text == NULL)
+    int rc = conf_text_read(path, &text);
+    if (text.wrong != NULL) return fail_at(p, path, text.line, text.column, "%s", text.wrong);
+    if (rc != 0)
         return fail_at(p, l->file, line, column, "can't read '%s': %s", path, err_text(rc));
-    return push_source(p, path, (struct text){.at = text, .bytes = bytes}, text, false);
+    return push_source(p, path, (struct text){.at = text.at, .bytes = text.bytes}, text.at, false);
 }
 
 /* ---- variables ---- */
@@ -239,7 +223,7 @@ static struct conf_node *find_variable(struct parser *p, const char *name)
             bool still_open = i + 1 < p->depth && n == p->open[i + 1];
             if (!still_open && strcmp(n->key, name) == 0) found = n;
         }
-        if (found != NULL) return found;
+        if (found != NULL) return found->null ? NULL : found;
     }
     return NULL;
 }
@@ -265,6 +249,7 @@ static int attach_variable(struct parser *p, struct conf_node *found)
 static int variable(struct parser *p, const char *name, bool *pushed)
 {
     *pushed = false;
+    if (p->variable == NULL) p->variable = name;
     struct conf_node *found = find_variable(p, name);
     if (found != NULL) return attach_variable(p, found);
     const char *text = getenv(name);
@@ -294,6 +279,28 @@ static int after_value(struct parser *p)
     return conf_lex_at_comment(l) ? 0 : fail_char(p, "the end of the value");
 }
 
+/* Tells whether null may mean "not given" for the key that waits for its value. */
+static bool null_is_allowed(const struct parser *p)
+{
+    if (p->key == NULL || !conf_repeat_may_be_null(p->key)) return false;
+    const char *block = p->depth > 1 ? p->open[1]->key : NULL;
+    return block == NULL || (p->depth == 2 && (strcasecmp(block, "jetstream") == 0 ||
+                                               strcasecmp(block, "cluster") == 0));
+}
+
+static int attach_scalar(struct parser *p, struct conf_node *node)
+{
+    const char *name = p->key == NULL ? "a list" : p->key;
+    node->null = !node->quoted && strcmp(node->text, "null") == 0;
+    if (node->null && !null_is_allowed(p))
+        return fail_at(
+            p, p->file, p->line, p->column,
+            "%s: null is not a value here; give one, remove it, or write \"null\" in quotes", name);
+    const char *suspicion = conf_text_suspicion(node->text, node->quoted);
+    if (suspicion != NULL) conf_tree_warn(p->tree, node, "%s: the value %s", name, suspicion);
+    return attach(p, node);
+}
+
 static int scalar(struct parser *p)
 {
     bool pushed;
@@ -302,7 +309,7 @@ static int scalar(struct parser *p)
     if (wrong != NULL) return fail(p, wrong);
     bool is_variable = !node->quoted && node->text[0] == '$' && !is_bcrypt(node->text);
     if (!is_variable || node->text[1] == 0) {
-        int rc = attach(p, node);
+        int rc = attach_scalar(p, node);
         return rc != 0 ? rc : after_value(p);
     }
     int rc = variable(p, node->text + 1, &pushed);
@@ -350,6 +357,7 @@ static void note_place(struct parser *p, const char *key)
 {
     const struct conf_lex *l = lex_of(p);
     p->key = key;
+    p->variable = NULL;
     p->file = l->file;
     p->line = l->line;
     p->column = conf_lex_column(l);
@@ -397,7 +405,8 @@ static int close_container(struct parser *p)
     }
     p->depth--;
     conf_lex_next(&s->lex);
-    return after_value(p);
+    int rc = map ? conf_repeat_settle(p->tree, p->open[p->depth]) : 0;
+    return rc != 0 ? rc : after_value(p);
 }
 
 /* The text ends: what this source opened must be closed. *done: it was the first. */
@@ -410,8 +419,12 @@ static int end_source(struct parser *p, bool *done)
                        n->kind == CONF_MAP ? "a map" : "an array", n->kind == CONF_MAP ? "}" : "]");
     }
     if (s->braces) return fail_char(p, "}");
+    if (p->nodes == s->nodes_before) {
+        const struct conf_node start = {.file = s->lex.file, .line = 1, .column = 1};
+        conf_tree_warn(p->tree, &start, "config has no values or is empty");
+    }
     *done = p->source_count == 1;
-    if (*done) return 0;
+    if (*done) return conf_repeat_settle(p->tree, p->open[0]);
     pop_source(p);
     return after_value(p);
 }
@@ -439,7 +452,8 @@ static int step(struct parser *p, bool *done)
     return member(p);
 }
 
-static int run(struct conf_tree *t, const char *file, struct text text, char *owned)
+/* Parses the text, or reports why it could not be decoded. Frees text->at. */
+static int run(struct conf_tree *t, const char *file, const struct conf_text *text)
 {
     struct parser *p = check_alloc(sizeof *p);
     bool done = false;
@@ -448,10 +462,9 @@ static int run(struct conf_tree *t, const char *file, struct text text, char *ow
     p->line = p->column = 1;
     struct conf_node *root = node_new(p, CONF_MAP);
     p->open[p->depth++] = root;
-    int rc = push_source(p, p->file, text, owned, false);
-    if (text.bytes >= 3 && memcmp(text.at, "\xef\xbb\xbf", 3) == 0) lex_of(p)->at += 3;
-    if (memchr(text.at, 0, text.bytes) != NULL)
-        rc = fail(p, "the text has NUL bytes: is it a config?");
+    const struct text all = {.at = text->at, .bytes = text->bytes};
+    int rc = text->wrong != NULL ? fail_at(p, file, text->line, text->column, "%s", text->wrong)
+                                 : push_source(p, p->file, all, text->at, false);
     while (rc == 0 && !done)
         rc = step(p, &done);
     t->root = rc == 0 ? root : NULL;
@@ -463,20 +476,23 @@ static int run(struct conf_tree *t, const char *file, struct text text, char *ow
 
 int conf_tree_parse(struct conf_tree *t, const char *file, struct text text)
 {
+    struct conf_text decoded;
     *t = (struct conf_tree){0};
-    if (text.at == NULL) text.at = "";
-    if (text.bytes <= CONF_TREE_FILE_BYTES_MAX) return run(t, file, text, NULL);
-    snprintf(t->error, sizeof t->error, "%s:1:1: the config is too large", file);
-    return E_MALFORMED;
+    if (text.bytes > CONF_TEXT_BYTES_MAX) {
+        snprintf(t->error, sizeof t->error, "%s:1:1: the config is too large", file);
+        return E_MALFORMED;
+    }
+    int rc = conf_text_decode(text, &decoded);
+    CHECK((rc == 0) == (decoded.wrong == NULL));
+    return run(t, file, &decoded);
 }
 
 int conf_tree_load(struct conf_tree *t, const char *path)
 {
-    size_t bytes = 0;
-    int rc;
+    struct conf_text text;
     *t = (struct conf_tree){0};
-    char *text = read_file(path, &bytes, &rc);
-    if (text != NULL) return run(t, path, (struct text){.at = text, .bytes = bytes}, text);
+    int rc = conf_text_read(path, &text);
+    if (rc == 0 || text.wrong != NULL) return run(t, path, &text);
     snprintf(t->error, sizeof t->error, "error opening config file '%s': %s", path, err_text(rc));
     return rc;
 }

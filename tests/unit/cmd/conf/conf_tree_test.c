@@ -58,7 +58,7 @@ static const struct good_case {
     {"m:\n{ a: 1\n}\n", "{m:{a:1}}"},
     {"l: [1, 2,\n3\n4 # four\n]", "{l:[1,2,3,4]}"},
     {"l = [{a:1}, [x], 'y', \"z\",]", "{l:[{a:1},[x],\"y\",\"z\"]}"},
-    {"{\"a\": 1, \"b\": [true, null], \"c\": {\"d\": 1.5}}\n", "{a:1,b:[true,null],c:{d:1.5f}}"},
+    {"{\"a\": 1, \"b\": [true, 7], \"c\": {\"d\": 1.5}}\n", "{a:1,b:[true,7],c:{d:1.5f}}"},
     {"'a b': 1\n\"c:d\": 2", "{a b:1,c:d:2}"},
     /* numbers, sizes, words */
     {"a: -5\nb: 1k\nc: 1KB\nd: 2MiB\ne: 1m\nf: 3gb\ng: 1Gi\nh: 1t",
@@ -89,7 +89,7 @@ static const struct good_case {
      "1",
      "{a:77,b:[1,2],c:77,d:,e:[77,\"x y\"],f:{k:v},g:1}"},
     {"a: $GT_HASH\nb: $GT_SLASHES", "{a:#ab,b://ab}"}, /* passwords, no comments */
-    {"a: 1\na: 2", "{a:1,a:2}"},
+    {"a: 1\na: 2", "{a:2}"},
     {"include: 1", "{include:1}"},
 };
 
