@@ -9,7 +9,10 @@ import re
 import subprocess
 import sys
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import exempt
+import layout
+from sources import ROOT, text_of, tracked, without_comments
+
 FILE_LINES = 700
 FUNCTION_LINES = 60
 
@@ -27,29 +30,9 @@ BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|atoi|atol|alloca|rand|srand|gets|st
 WORDS = r"\b(TODO|FIXME|XXX|HACK)\b"
 
 
-def tracked():
-    """Files of the work tree that git knows or would know."""
-    out = subprocess.run(
-        ["git", "-C", ROOT, "ls-files", "--cached", "--others", "--exclude-standard"],
-        stdout=subprocess.PIPE, text=True, check=False).stdout
-    return sorted(f for f in set(out.splitlines()) if os.path.isfile(os.path.join(ROOT, f)))
-
-
-def text_of(path):
-    with open(os.path.join(ROOT, path), encoding="utf-8", errors="replace") as f:
-        return f.read()
-
-
 def excused(lines, at, check):
     """A written reason on this line or the one above."""
     return any(f"lint: {check} - " in line for line in lines[max(0, at - 1):at + 1])
-
-
-def without_comments(text):
-    """Same line count; comments and string contents blanked."""
-    def blank(m):
-        return re.sub(r"[^\n]", " ", m.group(0))
-    return re.sub(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"', blank, text, flags=re.S)
 
 
 def room(path):
@@ -72,6 +55,8 @@ def check_includes(files):
                 for header, home in FOREIGN.items():
                     if re.fullmatch(header, name) and not re.search(home, path):
                         yield path, i, f"<{name}> has another home"
+                continue
+            if name.startswith("generated/"):  # The build writes these headers.
                 continue
             if "/" not in name or not os.path.isfile(os.path.join(ROOT, name)):
                 yield path, i, f'"{name}" isn\'t written from the root, or isn\'t there'
@@ -143,10 +128,10 @@ def check_readmes(files):
 
 
 def check_dead_sources(files):
-    """Every .c belongs to a target: CMake takes whole folders, so a folder that it doesn't name is dead."""
+    """Every .c below tests/ belongs to a target. CMake takes the product's folders whole."""
     cmake = text_of("CMakeLists.txt") + text_of("tests/CMakeLists.txt")
     for path in files:
-        if not path.endswith(".c") or path.startswith(("tests/interop/", "tests/fuzz/", "tests/bench/")):
+        if not re.match(r"tests/(?!interop/|fuzz/|bench/).*\.c$", path):
             continue
         folder = os.path.dirname(path)
         unit = re.match(r"tests/unit/(.*)$", folder)
@@ -183,7 +168,9 @@ def check_log_codes(files):
 
 
 CHECKS = [check_includes, check_file_length, check_function_length, check_banned_calls, check_words, check_readmes,
-          check_dead_sources, check_prefixes, check_log_codes]
+          check_dead_sources, check_prefixes, check_log_codes, layout.check_engine_order,
+          layout.check_log_is_independent, layout.check_folder_size, layout.check_header_size,
+          exempt.check_exempt_list]
 
 
 def main():

@@ -1,0 +1,82 @@
+"""Checks on the layout of the C sources: the order of the engine's folders, and the sizes of folders and headers."""
+
+import collections
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+
+from sources import ROOT, Finding, text_of, without_comments
+
+# A folder of the engine may use itself and the folders after it.
+ENGINE_ORDER = [f"broker/js{folder}" for folder in ("", "/api", "/consumer", "/stream", "/common", "/codec")]
+FOLDER_SOURCES_MAX = 28
+UNLIMITED_FOLDERS = {"store/state"}
+ENGINE_HEADER_PROTOTYPES_MAX = 40
+
+
+def c_files(files: list[str], folder: str) -> list[str]:
+    return [path for path in files if path.startswith(f"{folder}/") and path.endswith((".c", ".h"))]
+
+
+def symbols(paths: list[str], kinds: str) -> list[tuple[str, str, bool]]:
+    """Returns path, name and whether it is static, for each symbol of the given ctags kinds."""
+    command = ["ctags", "-x", "--language-force=C", f"--c-kinds={kinds}", "-D", "NODISCARD=", "-D", "PRINTF_LIKE(a,b)="]
+    command += ["--_xformat=%F\t%N\t%{file}", "-L", "-"]
+    done = subprocess.run(command, input="\n".join(paths), cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True)
+    rows = (line.split("\t") for line in done.stdout.splitlines())
+    return [(path, name, scope == "file") for path, name, scope in rows]
+
+
+def uses(users: list[str], providers: list[str]) -> Iterator[tuple[str, int, str, str]]:
+    """Yields path, line index, name and provider for each include of a provider or use of one of its symbols."""
+    home = {name: path for path, name, static in symbols(providers, "fv") if not static}
+    own = {(path, name) for path, name, _ in symbols(users, "fvlzm")}
+    for path in users:
+        for index, line in enumerate(text_of(path).splitlines()):
+            if (include := re.match(r'\s*#\s*include\s+"([^"]+)"', line)) and include[1] in providers:
+                yield path, index, include[1], include[1]
+        for index, line in enumerate(without_comments(text_of(path)).splitlines()):
+            for name in re.findall(r"(?<!struct )(?<!enum )(?<!->)(?<![.\w])\w+", line):
+                if name in home and (path, name) not in own:
+                    yield path, index, name, home[name]
+
+
+def check_engine_order(files: list[str]) -> Iterator[Finding]:
+    engine = c_files(files, ENGINE_ORDER[0])
+    rank = {path: ENGINE_ORDER.index(folder) for path in engine if (folder := os.path.dirname(path)) in ENGINE_ORDER}
+    for path in engine:
+        if path not in rank:
+            yield path, 0, "this folder has no place in ENGINE_ORDER (tests/lint/layout.py)"
+    for path, index, name, provider in uses(list(rank), list(rank)):
+        if rank[provider] < rank[path]:
+            yield path, index, f"{os.path.dirname(path)} may not use {name} of {os.path.dirname(provider)}"
+
+
+def check_log_is_independent(files: list[str]) -> Iterator[Finding]:
+    log = c_files(files, "raft/log")
+    for path, index, name, _ in uses(log, [path for path in c_files(files, "raft") if path not in log]):
+        yield path, index, f"raft/log may not use {name} of raft"
+
+
+def check_folder_size(files: list[str]) -> Iterator[Finding]:
+    counts = collections.Counter(os.path.dirname(path) for path in files if path.endswith(".c"))
+    for folder, count in counts.items():
+        if count > FOLDER_SOURCES_MAX and folder not in UNLIMITED_FOLDERS:
+            yield folder, 0, f"{count} .c files, at most {FOLDER_SOURCES_MAX}"
+
+
+def check_header_size(files: list[str]) -> Iterator[Finding]:
+    headers = [path for path in c_files(files, ENGINE_ORDER[0]) if path.endswith(".h")]
+    for path, count in collections.Counter(path for path, _, _ in symbols(headers, "p")).items():
+        if count > ENGINE_HEADER_PROTOTYPES_MAX:
+            yield path, 0, f"{count} prototypes, at most {ENGINE_HEADER_PROTOTYPES_MAX}"
+
+
+def check_plain_warnings(files: list[str]) -> Iterator[Finding]:
+    for path in files:
+        if path.endswith((".c", ".h")) and not path.startswith("tests/"):
+            code = without_comments(text_of(path))
+            for match in re.finditer(r"\bLOG\(\s*(WRN|ERR|FTL)\b", code):
+                message = f"LOG({match[1]}) has no code; use LOG_CODE, or LOG_NATS for nats-server's own wording"
+                yield path, code.count("\n", 0, match.start()), message
