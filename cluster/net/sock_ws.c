@@ -1,9 +1,9 @@
 /* sock_ws.c - see sock_ws.h.
  *
- * In: below reads into the loop's shared buffer -> libwslay, which unmasks a piece -> the owner's
- * buffer. Messages mean nothing here: payloads of all data frames are one stream, as they were cut
- * anywhere. When the owner pauses, the piece stays with libwslay, what it hasn't taken in memory of
- * the connection's own, and below isn't read.
+ * In: the sock below reads into the loop's shared buffer, and payloads are unmasked from there into
+ * the owner's buffer. The payloads of all data frames form one stream; message boundaries are
+ * ignored. When the owner pauses, the unread bytes move to the connection's own memory and the sock
+ * below is not read.
  * Out: what the owner writes becomes one frame of at most FRAME_BYTES_MAX, its head and the owner's
  * parts in one write. The kernel may take less: then the rest of the frame is what the owner offers
  * next, as a sock's owner writes on where it stopped. Pongs and the last word go between frames.
@@ -14,7 +14,6 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <wslay/wslay.h>
 
 #include "store/base/err.h"
 #include "store/base/limits.h"
@@ -22,10 +21,25 @@
 #define FRAME_BYTES_MAX (64u << 10)
 #define HEAD_BYTES_MAX 10
 #define CONTROL_BYTES_MAX 125
-#define PONGS_MAX 8 /* written for one read: a ping has six bytes, its answer costs a system call */
-#define FIN 0x80
+#define PONGS_MAX 8 /* written for one read: a ping has six bytes, its answer costs a system call  \
+                     */
+#define MASK_BYTES 4
+#define FIN 0x80 /* bits of a frame's first byte */
+#define RESERVED 0x70
+#define OPCODE 0x0f
+#define MASKED 0x80 /* bits of its second byte */
+#define LENGTH 0x7f
 #define PARTS_MAX 64
 #define KEY_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+
+enum opcode { OP_CONTINUATION, OP_TEXT, OP_BINARY, OP_CLOSE = 8, OP_PING, OP_PONG };
+
+/* The frame that is being read. */
+struct frame_in {
+    uint8_t head[HEAD_BYTES_MAX + MASK_BYTES];
+    size_t head_bytes;    /* received so far */
+    uint64_t bytes, read; /* payload; equal until the head is complete */
+};
 
 struct sock_ws {
     struct sock sock; /* first */
@@ -37,18 +51,14 @@ struct sock_ws {
     enum sock_ws_status status;
     struct env_defer turn;
     /* in */
-    wslay_frame_context_ptr frames;
+    struct frame_in frame;
     uint8_t *buffer;
-    const uint8_t *in; /* came from below, not yet libwslay's */
+    const uint8_t *in; /* received bytes that are not parsed yet */
     size_t in_bytes;
-    uint8_t *kept;        /* where in points when the owner pauses; else NULL */
-    const uint8_t *piece; /* of a payload, not yet the owner's */
-    size_t piece_bytes;
-    uint64_t frame_got; /* payload of the frame that is being read */
-    bool in_message;    /* the next data frame continues it */
+    uint8_t *kept;   /* where in points when the owner pauses; else NULL */
+    bool in_message; /* the next data frame continues it */
     bool paused, pumping;
     uint8_t control[CONTROL_BYTES_MAX]; /* payload of a control frame */
-    size_t control_bytes;
     /* out */
     uint8_t head[HEAD_BYTES_MAX]; /* of the frame that is being written */
     size_t head_at, head_bytes;
@@ -56,7 +66,7 @@ struct sock_ws {
     uint8_t pong[2 + CONTROL_BYTES_MAX];
     size_t pong_at, pong_bytes;
     unsigned pings; /* in this read */
-    bool short_of; /* a write took less than all: drained is due */
+    bool short_of;  /* a write took less than all: drained is due */
 };
 
 static struct sock_ws *ws_of(struct sock *s)
@@ -75,8 +85,7 @@ static bool ws_at_edge(const struct sock_ws *w)
 static void ws_end(struct sock_ws *w, int rc)
 {
     if (w->closed) return;
-    uint8_t last[] = {FIN | WSLAY_CONNECTION_CLOSE, 2, (uint8_t)(w->status >> 8),
-                      (uint8_t)w->status};
+    uint8_t last[] = {FIN | OP_CLOSE, 2, (uint8_t)(w->status >> 8), (uint8_t)w->status};
     const struct sock_part part = {.at = last, .bytes = sizeof last};
     w->closed = true;
     if (!w->decided) w->rc = rc;
@@ -93,18 +102,6 @@ static void ws_refuse(struct sock_ws *w)
 
 /* ---- in ---- */
 
-static ssize_t on_recv(uint8_t *to, size_t room, int flags, void *user_data)
-{
-    struct sock_ws *w = user_data;
-    size_t bytes = w->in_bytes < room ? w->in_bytes : room;
-    (void)flags;
-    if (bytes == 0) return -1; /* not now */
-    memcpy(to, w->in, bytes);
-    w->in += bytes;
-    w->in_bytes -= bytes;
-    return (ssize_t)bytes;
-}
-
 static void ws_flush_pong(struct sock_ws *w)
 {
     if (w->pong_bytes == 0 || w->frame_left != 0 || w->head_bytes != 0) return;
@@ -120,73 +117,93 @@ static void ws_flush_pong(struct sock_ws *w)
 static void ws_pong(struct sock_ws *w)
 {
     if (w->pong_at != 0) return;
-    w->pong[0] = FIN | WSLAY_PONG;
-    w->pong[1] = (uint8_t)w->control_bytes;
-    memcpy(w->pong + 2, w->control, w->control_bytes);
-    w->pong_bytes = 2 + w->control_bytes;
+    w->pong[0] = FIN | OP_PONG;
+    w->pong[1] = (uint8_t)w->frame.bytes;
+    memcpy(w->pong + 2, w->control, w->frame.bytes);
+    w->pong_bytes = 2 + w->frame.bytes;
     if (++w->pings <= PONGS_MAX) ws_flush_pong(w);
 }
 
-/* Are its head's bits what a client may send here? No extension was agreed on. */
-static bool frame_fits(const struct sock_ws *w, const struct wslay_frame_iocb *f)
+/* Returns the size of a client's frame head, which its second byte determines. */
+static size_t head_size(const struct frame_in *f)
 {
-    if (!f->mask || f->rsv != WSLAY_RSV_NONE) return false;
-    if (wslay_is_ctrl_frame(f->opcode)) return f->opcode <= WSLAY_PONG;
-    if (f->opcode > WSLAY_BINARY_FRAME) return false;
-    return (f->opcode == WSLAY_CONTINUATION_FRAME) == w->in_message;
+    uint8_t length = f->head[1] & LENGTH;
+    return 2 + (length == 126 ? 2U : length == 127 ? 8U : 0U) + MASK_BYTES;
 }
 
-static void control_frame(struct sock_ws *w, const struct wslay_frame_iocb *f)
+/* Checks the first two bytes of a frame. No extension is negotiated, so no reserved bit is set. */
+static bool head_valid(const struct sock_ws *w)
 {
-    bool whole = w->frame_got == f->payload_length;
-    if (f->data_length > sizeof w->control - w->control_bytes) {
+    const uint8_t *head = w->frame.head;
+    uint8_t opcode = head[0] & OPCODE;
+    if ((head[0] & RESERVED) != 0 || (head[1] & MASKED) == 0) return false;
+    if (opcode < OP_CLOSE)
+        return opcode <= OP_BINARY && (opcode == OP_CONTINUATION) == w->in_message;
+    return opcode <= OP_PONG && (head[0] & FIN) != 0 && (head[1] & LENGTH) <= CONTROL_BYTES_MAX;
+}
+
+/* Decodes the payload length of a complete head. RFC 6455 5.2 allows only the shortest encoding. */
+static bool head_length(struct frame_in *f)
+{
+    uint8_t length = f->head[1] & LENGTH;
+    if (length < 126) {
+        f->bytes = length;
+        return true;
+    }
+    for (size_t i = 2; i < f->head_bytes - MASK_BYTES; i++)
+        f->bytes = f->bytes << 8 | f->head[i];
+    return length == 126 ? f->bytes >= 126 : f->bytes > UINT16_MAX && f->bytes <= INT64_MAX;
+}
+
+static void frame_end(struct sock_ws *w)
+{
+    uint8_t opcode = w->frame.head[0] & OPCODE;
+    if (opcode < OP_CLOSE) w->in_message = (w->frame.head[0] & FIN) == 0;
+    if (opcode == OP_PING) ws_pong(w);
+    if (opcode == OP_CLOSE) ws_end(w, 0);
+    w->frame = (struct frame_in){0};
+}
+
+static void read_head_byte(struct sock_ws *w)
+{
+    struct frame_in *f = &w->frame;
+    f->head[f->head_bytes++] = *w->in++;
+    w->in_bytes--;
+    bool complete = f->head_bytes == head_size(f);
+    if ((f->head_bytes == 2 && !head_valid(w)) || (complete && !head_length(f))) {
         ws_refuse(w);
-        return;
+    } else if (complete && f->bytes == 0) {
+        frame_end(w);
     }
-    if (f->data_length != 0) memcpy(w->control + w->control_bytes, f->data, f->data_length);
-    w->control_bytes += f->data_length;
-    if (!whole) return;
-    if (f->opcode == WSLAY_PING) ws_pong(w);
-    if (f->opcode == WSLAY_CONNECTION_CLOSE) ws_end(w, 0);
-    w->control_bytes = 0;
 }
 
-/* A piece of a frame, or a whole one. */
-static void ws_frame(struct sock_ws *w, const struct wslay_frame_iocb *f)
+/* Unmasks at most `room` bytes of the payload into `to`, and returns their number. */
+static size_t read_payload(struct sock_ws *w, uint8_t *to, size_t room)
 {
-    bool control = wslay_is_ctrl_frame(f->opcode);
-    if (w->frame_got == 0 && !frame_fits(w, f)) {
-        ws_refuse(w);
-        return;
-    }
-    w->frame_got += f->data_length;
-    if (control) {
-        control_frame(w, f);
-    } else {
-        w->piece = f->data;
-        w->piece_bytes = f->data_length;
-    }
-    if (w->frame_got != f->payload_length) return;
-    w->frame_got = 0;
-    if (!control) w->in_message = !f->fin;
+    struct frame_in *f = &w->frame;
+    const uint8_t *mask = f->head + f->head_bytes - MASK_BYTES;
+    size_t bytes = w->in_bytes < room ? w->in_bytes : room;
+    if (bytes > f->bytes - f->read) bytes = (size_t)(f->bytes - f->read);
+    for (size_t i = 0; i < bytes; i++)
+        to[i] = w->in[i] ^ mask[(f->read + i) % MASK_BYTES];
+    w->in += bytes;
+    w->in_bytes -= bytes;
+    f->read += bytes;
+    if (f->read == f->bytes) frame_end(w);
+    return bytes;
 }
 
-/* False: the owner has no room now. */
-static bool ws_deliver(struct sock_ws *w)
+/* Passes payload to the owner, or pauses if the owner has no free space. */
+static void ws_deliver(struct sock_ws *w)
 {
     size_t room = 0;
     void *to = w->sock.events->room(&w->sock, &room);
-    if (w->closed) return false;
+    if (w->closed) return;
     if (room == 0) {
         w->paused = true;
-        return false;
+        return;
     }
-    size_t bytes = w->piece_bytes < room ? w->piece_bytes : room;
-    memcpy(to, w->piece, bytes);
-    w->piece += bytes;
-    w->piece_bytes -= bytes;
-    w->sock.events->data(&w->sock, bytes);
-    return !w->closed;
+    w->sock.events->data(&w->sock, read_payload(w, to, room));
 }
 
 /* As far as it goes: to the end of what came, or until the owner has no room. */
@@ -194,18 +211,14 @@ static void ws_pump(struct sock_ws *w)
 {
     if (w->pumping) return;
     w->pumping = true;
-    while (!w->closed && !w->paused) {
-        if (w->piece_bytes != 0) {
-            if (!ws_deliver(w)) break;
-            continue;
-        }
-        struct wslay_frame_iocb f = {0};
-        ssize_t n = wslay_frame_recv(w->frames, &f);
-        if (n == WSLAY_ERR_WANT_READ) break;
-        if (n < 0) {
-            ws_refuse(w);
+    while (!w->closed && !w->paused && w->in_bytes != 0) {
+        const struct frame_in *f = &w->frame;
+        if (f->read == f->bytes) {
+            read_head_byte(w);
+        } else if ((f->head[0] & OPCODE) >= OP_CLOSE) {
+            (void)read_payload(w, w->control + f->read, sizeof w->control - (size_t)f->read);
         } else {
-            ws_frame(w, &f);
+            ws_deliver(w);
         }
     }
     if (w->pings > PONGS_MAX && !w->closed) ws_flush_pong(w);
@@ -270,7 +283,7 @@ static void ws_resume(struct sock *s)
 
 static void frame_begin(struct sock_ws *w, size_t bytes)
 {
-    w->head[0] = FIN | WSLAY_BINARY_FRAME;
+    w->head[0] = FIN | OP_BINARY;
     w->head_at = 0;
     w->head_bytes = 2;
     w->frame_left = bytes;
@@ -386,7 +399,6 @@ static void below_closed(struct sock *below, int rc, bool reset)
     w->closed = true;
     list_remove(&w->turn.node);
     if (w->sock.events != NULL) w->sock.events->closed(&w->sock, w->decided ? w->rc : rc, reset);
-    wslay_frame_context_free(w->frames);
     free(w->kept);
     free(w);
 }
@@ -418,7 +430,6 @@ static const struct sock_ops sock_ws_ops = {
 
 struct sock *sock_ws_new(struct sock *below, const struct sock_ws_options *o)
 {
-    static const struct wslay_frame_callbacks callbacks = {.recv_callback = on_recv};
     struct sock_ws *w = check_alloc(sizeof *w);
     *w = (struct sock_ws){.sock = {.ops = &sock_ws_ops},
                           .below = below,
@@ -428,8 +439,6 @@ struct sock *sock_ws_new(struct sock *below, const struct sock_ws_options *o)
                           .buffer = o->buffer,
                           .in = o->first,
                           .in_bytes = o->first_bytes};
-    int rc = wslay_frame_context_init(&w->frames, &callbacks, w);
-    CHECK_EQ(rc, 0);
     below->owner = w;
     below->events = &below_events;
     ws_keep(w);

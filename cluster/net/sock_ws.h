@@ -1,5 +1,5 @@
 /* sock_ws.h - the stream of bytes inside WebSocket's frames, as a sock over any other: TCP or TLS.
- * The handshake over HTTP comes before it (broker/client/ws.c). Frames are taken apart by libwslay.
+ * The handshake over HTTP comes before it (broker/client/ws.c).
  * Thread: loop. Source: RFC 6455. */
 #pragma once
 

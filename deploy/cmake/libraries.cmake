@@ -33,7 +33,6 @@ function(gannet_library name)
 endfunction()
 
 gannet_library(crypt) # Part of every base system, and its licence (LGPL) has no exception for static linking.
-gannet_library(wslay)
 gannet_library(http_parser ARCHIVE libhttp_parser.a)
 gannet_library(jansson ARCHIVE libjansson.a)
 gannet_library(jemalloc ARCHIVE libjemalloc_pic.a NEEDS -l:libstdc++.a m)

@@ -217,6 +217,52 @@ static void an_owner_without_room_loses_nothing(void **state)
     run();
 }
 
+static void send_bytewise(const uint8_t *bytes, size_t count)
+{
+    for (size_t i = 0; i < count && !owner.closed; i++) {
+        const struct sock_part part = {.at = bytes + i, .bytes = 1};
+        assert_int_equal(pipe_write(&below[1].sock, &part, 1), 1);
+        run();
+    }
+}
+
+static void a_frame_cut_at_every_byte_is_unmasked(void **state)
+{
+    uint8_t frame[8 + 300] = {0x82, 0xfe, 300 >> 8, 300 & 0xff, 11, 22, 33, 44};
+    (void)state;
+    begin(PIPE_BYTES);
+    for (size_t i = 0; i < 300; i++)
+        frame[8 + i] = owner.out[i] ^ frame[4 + i % 4];
+    send_bytewise(frame, sizeof frame);
+    assert_int_equal(owner.in_bytes, 300);
+    assert_memory_equal(owner.in, owner.out, 300);
+    owner.s->ops->close(owner.s);
+    run();
+}
+
+static void invalid_frame_heads_close_the_connection(void **state)
+{
+    static const uint8_t heads[][14] = {
+        {0x82, 0x01},                               /* not masked */
+        {0xc2, 0x81},                               /* reserved bit */
+        {0x83, 0x81},                               /* unknown data opcode */
+        {0x8b, 0x81},                               /* unknown control opcode */
+        {0x80, 0x81},                               /* continuation without a start */
+        {0x09, 0x81},                               /* fragmented ping */
+        {0x89, 0xfe, 0, 126},                       /* ping over 125 bytes */
+        {0x82, 0xfe, 0, 125},                       /* length that fits in 7 bits */
+        {0x82, 0xff, 0, 0, 0, 0, 0, 0, 0xff, 0xff}, /* length that fits in 16 bits */
+        {0x82, 0xff, 0x80},                         /* length with its top bit set */
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof heads / sizeof heads[0]; i++) {
+        begin(PIPE_BYTES);
+        send_bytewise(heads[i], sizeof heads[i]);
+        if (!owner.closed || owner.in_bytes != 0) fail_msg("head %zu was accepted", i);
+        assert_int_equal(look().close, SOCK_WS_PROTOCOL);
+    }
+}
+
 static void a_key_is_answered_as_the_rfc_has_it(void **state)
 {
     char accept[SOCK_WS_ACCEPT_BYTES];
@@ -231,6 +277,8 @@ int main(void)
         cmocka_unit_test(frames_are_right_however_little_the_kernel_takes),
         cmocka_unit_test(a_pong_waits_for_the_end_of_a_frame),
         cmocka_unit_test(an_owner_without_room_loses_nothing),
+        cmocka_unit_test(a_frame_cut_at_every_byte_is_unmasked),
+        cmocka_unit_test(invalid_frame_heads_close_the_connection),
         cmocka_unit_test(a_key_is_answered_as_the_rfc_has_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
