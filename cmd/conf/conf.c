@@ -56,6 +56,8 @@ static int load_tree(struct conf *c, int rc)
         c->errors++;
         return rc;
     }
+    for (size_t i = 0; i < c->tree.warning_count; i++)
+        conf_value_warn(&l, NULL, "%s", c->tree.warnings[i]);
     conf_value_section(&l, c->tree.root, "", c);
     conf_load_sections(&l);
     return c->errors == 0 ? 0 : E_MALFORMED;
@@ -319,8 +321,9 @@ int conf_finish(struct conf *c)
     return c->errors == 0 ? 0 : E_INVAL;
 }
 
+/* Writes them at every log level: some say that the server is open. */
 void conf_log_warnings(const struct conf *c)
 {
     for (size_t i = 0; i < c->warnings.count; i++)
-        LOG_CODE(WRN, LOG_CONFIG, "%s", c->warnings.at[i]);
+        logger_line(LOGGER_WRN, LOG_CONFIG, "%s", c->warnings.at[i]);
 }

@@ -14,6 +14,7 @@
 
 struct claims_account;
 struct claims_operator;
+struct conf_key;
 struct permissions;
 
 struct conf_texts {
@@ -144,6 +145,14 @@ struct conf_unserved {
     const struct conf_node *remotes;
 };
 
+/* One assignment of a key, kept for `gannet config`. */
+struct conf_origin {
+    const struct conf_origin *earlier;
+    const struct conf_key *key;
+    const struct conf_node *node;
+    const void *field;
+};
+
 struct conf {
     bool given; /* as in every section; not used here */
     struct conf_listen listen;
@@ -183,6 +192,7 @@ struct conf {
     /* the loader's own */
     struct conf_tree tree;
     struct arena arena;
+    const struct conf_origin *origins; /* the latest assignment */
     struct conf_texts warnings;       /* for the log, once it is open */
     struct permissions **permissions; /* all that were made */
     size_t permissions_count;

@@ -7,6 +7,14 @@ static bool wants_none(const struct conf_node *n)
     return n->kind == CONF_BOOL && n->number == 0;
 }
 
+static void
+note_origin(struct conf *c, const struct conf_key *k, const struct conf_node *n, const void *field)
+{
+    struct conf_origin *o = arena_alloc(&c->arena, sizeof *o);
+    *o = (struct conf_origin){.earlier = c->origins, .key = k, .node = n, .field = field};
+    c->origins = o;
+}
+
 void conf_load_member(struct conf_loader *l,
                       const char *section,
                       const struct conf_node *n,
@@ -20,6 +28,7 @@ void conf_load_member(struct conf_loader *l,
     } else {
         if (k->effect == CONF_ACCEPTED)
             conf_value_warn(l, n, "%s has no effect: %s", n->key, k->note);
+        note_origin(l->conf, k, n, (uint8_t *)base + k->offset);
         conf_value_set(l, k, n, (uint8_t *)base + k->offset);
     }
 }
