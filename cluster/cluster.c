@@ -253,6 +253,18 @@ static void cluster_copy_options(struct cluster *c, const struct cluster_options
     c->o.advertise = NULL;
 }
 
+static bool is_loopback(const char *host)
+{
+    if (host == NULL) return false;
+    return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
+           strcmp(host, "localhost") == 0;
+}
+
+bool cluster_port_exposed(const struct cluster *c)
+{
+    return c->o.password[0] == 0 && c->o.tls == NULL && !c->loopback;
+}
+
 int cluster_open(const struct cluster_options *o, struct cluster **out)
 {
     struct cluster *c = check_alloc(sizeof *c);
@@ -263,6 +275,7 @@ int cluster_open(const struct cluster_options *o, struct cluster **out)
     list_init(&c->watchers);
     c->turn.cb = cluster_turn_end;
     c->port = o->port;
+    c->loopback = is_loopback(o->host);
     int rc = o->net->ops->listen(o->net, o->host, &c->port, greeter_accepted, c, &c->listener);
     if (rc != 0) {
         cluster_free(c);

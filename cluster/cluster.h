@@ -30,6 +30,7 @@ enum frame_type {
     FRAME_CATCHUP,   /* cluster/recovery/catchup_frame.h: a checkpoint in chunks */
     FRAME_DISK,      /* cluster/recovery/disk_watch.c: a node's disk is full */
     FRAME_DIGEST,    /* cmd/node/digest_watch.c: a node's state at an entry */
+    FRAME_REPORT,    /* broker/monitor/reports.c: a node's figures for monitoring */
     FRAME_TYPES
 };
 enum cluster_lane { CLUSTER_CONTROL, CLUSTER_STREAM, CLUSTER_DATA }; /* as transport_lane */
@@ -82,6 +83,9 @@ NODISCARD int cluster_open(const struct cluster_options *o, struct cluster **out
 /* Closes all links, then frees; done on the loop. Nobody else is called from now on. */
 void cluster_close(struct cluster *c, void (*done)(void *ctx), void *ctx);
 int cluster_port(const struct cluster *c); /* the real one */
+/* Returns true if the cluster port asks for neither a password nor a certificate, and is not bound
+ * to a loopback address. */
+bool cluster_port_exposed(const struct cluster *c);
 /* Tells all peers, now and to come. */
 void cluster_set_client_urls(struct cluster *c, const char *client_urls);
 

@@ -20,6 +20,7 @@ struct cluster {
     char listen[300]; /* told in greetings */
     struct sock_listener *listener;
     int port;
+    bool loopback; /* The port is bound to a loopback address. */
     struct {
         void (*frame)(void *ctx,
                       struct cluster_peer *from,

@@ -74,6 +74,7 @@ struct group {
     struct handover handover;
     struct membership membership;
     struct clock clock;
+    struct stats_histogram commit_times, apply_times; /* See group_times. */
     struct list peers;
     log_term durable_term; /* where the store stands */
     log_index durable_index;

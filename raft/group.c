@@ -522,6 +522,10 @@ uint64_t group_log_writing_ns(const struct group *g)
 {
     return io_oldest_write_ns(g);
 }
+struct group_times group_times(const struct group *g)
+{
+    return (struct group_times){log_sync_times(g->log), &g->commit_times, &g->apply_times};
+}
 bool group_log_full(const struct group *g)
 {
     if (log_stuck(g->log)) return true;

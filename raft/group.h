@@ -107,6 +107,13 @@ log_index group_log_first(const struct group *g); /* the oldest entry kept */
 uint64_t group_log_bytes(const struct group *g);
 /* How long the oldest write to the log has been under way; 0: none is. */
 uint64_t group_log_writing_ns(const struct group *g);
+/* Durations in ns, for metrics. */
+struct group_times {
+    const struct stats_histogram *sync;   /* Writing and syncing one batch of the log. */
+    const struct stats_histogram *commit; /* From proposing a batch here until it is applied here. */
+    const struct stats_histogram *apply;  /* Applying one run of committed entries. */
+};
+struct group_times group_times(const struct group *g);
 /* As log_full, and nothing of it can be trimmed. */
 bool group_log_full(const struct group *g);
 /* How long the state machine has refused the next entry (E_AGAIN); 0: it doesn't. */

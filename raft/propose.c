@@ -197,6 +197,7 @@ void propose_batch(struct group *g, uint64_t number)
     CHECK(n != NULL);
     struct batch *b = CONTAINER_OF(n, struct batch, node);
     CHECK_EQ(b->number, number); /* apply takes them in order, and tells no repeat */
+    stats_add(&g->commit_times, env_mono(g->env).ns - b->sealed.ns);
     if (p->unsent == n) p->unsent = n->next;
     list_remove(n);
     p->kept_count--;

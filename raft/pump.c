@@ -118,9 +118,11 @@ void pump_run(struct group *g)
     CHECK(!p->running);
     p->running = true;
     size_t bytes = 0;
+    struct mono start = env_mono_exact(g->env);
     while (p->index < limit && bytes < TURN_BYTES) {
         if (pump_one(g, limit, &bytes) != 0) break;
     }
+    stats_add(&g->apply_times, env_mono_exact(g->env).ns - start.ns);
     p->running = false;
     if (p->index < limit && bytes >= TURN_BYTES) group_wake(g);
     read_index_applied(g);

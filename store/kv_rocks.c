@@ -15,6 +15,7 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/kv.h"
+#include "store/kv_rocks.h"
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
 #define OPEN_FILES_MAX 4096 /* a table that must be opened again makes a get 26 us instead of 8 */
@@ -390,14 +391,19 @@ static void options_fill(struct rocks *r, bool direct)
     r->options[KV_STATE] = state;
 }
 
-static char *open_once(struct rocks *r, const char *dir, bool direct)
+static char *open_once(struct rocks *r, const char *dir, bool direct, bool read_only)
 {
     static const char *const names[KV_FAMILIES] = {[KV_DATA] = "default", [KV_STATE] = "state"};
     char *error = NULL;
     options_fill(r, direct);
     const rocksdb_options_t *options[KV_FAMILIES] = {r->options[KV_DATA], r->options[KV_STATE]};
-    r->db = rocksdb_open_column_families(r->options[KV_DATA], dir, KV_FAMILIES, names, options,
-                                         r->family, &error);
+    if (read_only) {
+        r->db = rocksdb_open_for_read_only_column_families(r->options[KV_DATA], dir, KV_FAMILIES,
+                                                           names, options, r->family, 0, &error);
+    } else {
+        r->db = rocksdb_open_column_families(r->options[KV_DATA], dir, KV_FAMILIES, names, options,
+                                             r->family, &error);
+    }
     if (error == NULL) return NULL;
     r->db = NULL;
     for (enum kv_family f = KV_DATA; f < KV_FAMILIES; f++) {
@@ -427,10 +433,8 @@ static bool direct_possible(const char *dir)
     return possible;
 }
 
-int kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
+static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, struct kv **out)
 {
-    int rc = env->ops->mkdir(env, dir);
-    if (rc != 0) return rc;
     struct rocks *r = check_alloc(sizeof *r);
     r->kv.ops = &rocks_ops;
     rocksdb_lru_cache_options_t *cache = rocksdb_lru_cache_options_create();
@@ -438,7 +442,7 @@ int kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct
     rocksdb_lru_cache_options_set_num_shard_bits(cache, 0);
     r->cache = rocksdb_cache_create_lru_opts(cache);
     rocksdb_lru_cache_options_destroy(cache);
-    char *error = open_once(r, dir, direct_possible(dir));
+    char *error = open_once(r, dir, !read_only && direct_possible(dir), read_only);
     if (error != NULL) {
         release(r);
         if (!is_locked(error)) return take_error(error, "open");
@@ -450,4 +454,15 @@ int kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct
     r->get_options = rocksdb_readoptions_create();
     *out = &r->kv;
     return 0;
+}
+
+int kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
+{
+    int rc = env->ops->mkdir(env, dir);
+    return rc != 0 ? rc : rocks_open(dir, cache_bytes, false, out);
+}
+
+int kv_rocks_open_read_only(const char *dir, uint64_t cache_bytes, struct kv **out)
+{
+    return rocks_open(dir, cache_bytes, true, out);
 }

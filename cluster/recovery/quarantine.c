@@ -46,7 +46,7 @@ void quarantine_init(struct quarantine *q, struct env *env, const char *store_di
 
 bool quarantine_knows(const char *name)
 {
-    static const char *const names[] = {MARK, EMPTIED, REMOVED, FAILING, REFILL};
+    static const char *const names[] = {MARK, EMPTIED, REMOVED, FAILING, REFILL, QUARANTINE_BACKUP};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (strcmp(name, names[i]) == 0) return true;
     }
@@ -362,6 +362,15 @@ uint64_t quarantine_bytes(const struct quarantine *q)
         bytes += quarantine_bytes_of(q, aside.at[i]);
     names_free(&aside);
     return bytes;
+}
+
+size_t quarantine_count(const struct quarantine *q)
+{
+    struct names aside = {0};
+    (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
+    size_t count = aside.count;
+    names_free(&aside);
+    return count;
 }
 
 static int by_name(const void *a, const void *b)

@@ -22,6 +22,7 @@
 #include "store/base/env.h"
 
 #define QUARANTINE_DIR_BYTES 1024
+#define QUARANTINE_BACKUP "last-backup" /* Written by monitoring; never quarantined. */
 
 struct quarantine {
     struct env *env;
@@ -68,6 +69,8 @@ bool quarantine_emptied(const struct quarantine *q);
 void quarantine_joined(struct quarantine *q);
 /* What is set aside takes so much of the disk. */
 uint64_t quarantine_bytes(const struct quarantine *q);
+/* Returns the number of quarantine directories. Thread: any. */
+size_t quarantine_count(const struct quarantine *q);
 /* And one folder within, by its name. */
 uint64_t quarantine_bytes_of(const struct quarantine *q, const char *name);
 /* Deletes what is set aside, the oldest first, until so many bytes are gone or nothing is left. */

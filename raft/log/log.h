@@ -9,6 +9,7 @@
 
 #include "store/base/env.h"
 #include "store/base/slice.h"
+#include "store/base/stats.h"
 #include "store/base/units.h"
 
 struct log;
@@ -48,6 +49,8 @@ enum log_type log_type_at(const struct log *l, log_index i);
 uint32_t log_bytes_at(const struct log *l, log_index i);
 struct log_vote log_vote(const struct log *l);
 uint64_t log_total_bytes(const struct log *l); /* of retained entries, before they are packed */
+/* Returns the durations, in ns, of writing and syncing one batch. */
+const struct stats_histogram *log_sync_times(const struct log *l);
 bool log_idle(const struct log *l);            /* nothing queued or in flight */
 
 /* Appends at last + 1; takes over the reference of payload. */

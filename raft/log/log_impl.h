@@ -46,6 +46,7 @@ struct log_flight {
     uint8_t *buffer;
     size_t buffer_pages;
     struct log_packer packer;
+    uint64_t took_ns; /* Time that the writer thread needed for the batch. */
     /* What its end announces. */
     log_index last;
     uint64_t vote_number;
@@ -119,6 +120,7 @@ struct log {
     uint32_t number_next;
     struct log_flight flight;
     struct log_prepare prepare;
+    struct stats_histogram sync_times;
 
     struct list reads;
     struct log_ahead ahead;

@@ -91,8 +91,10 @@ static void writer_run(struct env_job *job)
 {
     struct log_flight *f = CONTAINER_OF(job, struct log_flight, job);
     struct log *l = CONTAINER_OF(f, struct log, flight);
+    struct mono start = env_mono_exact(l->env);
     if (f->sealed != NULL) write_roll(l, f);
     write_batch(l, f);
+    f->took_ns = env_mono_exact(l->env).ns - start.ns;
 }
 
 static void prepare_run(struct env_job *job)
@@ -158,6 +160,11 @@ static void prepare_ahead(struct log *l)
         if (l->free[i]->pages >= log_size_next(l)) return;
     }
     prepare(l, log_size_next(l));
+}
+
+const struct stats_histogram *log_sync_times(const struct log *l)
+{
+    return &l->sync_times;
 }
 
 bool log_stuck(const struct log *l)
@@ -365,6 +372,7 @@ static void writer_done(struct env_job *job)
 {
     struct log_flight *f = CONTAINER_OF(job, struct log_flight, job);
     struct log *l = CONTAINER_OF(f, struct log, flight);
+    stats_add(&l->sync_times, f->took_ns);
     place_batch(l);
     for (size_t i = 0; i < f->count; i++)
         slice_release(&f->ops[i].payload);

@@ -53,6 +53,7 @@ enum env_open {
 /* The contract of an environment; callers use the inline calls below. */
 struct env_ops {
     struct mono (*mono)(struct env *);   /* never goes back; cached per turn of the loop */
+    struct mono (*mono_exact)(struct env *); /* not cached; NULL: the same as mono */
     int64_t (*wall_ns)(struct env *);    /* since 1970 UTC; may jump */
     uint64_t (*random)(struct env *);
     void (*timer_start)(struct env_timer *, uint64_t delay_ns); /* replaces a pending start */
@@ -85,6 +86,12 @@ struct env {
 static inline struct mono env_mono(struct env *e)
 {
     return e->ops->mono(e);
+}
+/* Reads the clock anew, to time work within one event-loop iteration. For metrics only.
+ * Thread: any. */
+static inline struct mono env_mono_exact(struct env *e)
+{
+    return e->ops->mono_exact != NULL ? e->ops->mono_exact(e) : env_mono(e);
 }
 static inline int64_t env_wall_ns(struct env *e)
 {

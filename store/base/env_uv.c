@@ -107,6 +107,12 @@ static struct mono uv_mono(struct env *e)
     return u->now;
 }
 
+static struct mono uv_mono_exact(struct env *e)
+{
+    (void)e;
+    return mono_now();
+}
+
 static int64_t uv_wall_ns(struct env *e)
 {
     struct timespec t;
@@ -531,6 +537,7 @@ uv_disk_space(struct env *e, const char *path, uint64_t *total_bytes, uint64_t *
 
 static const struct env_ops env_uv_ops = {
     .mono = uv_mono,
+    .mono_exact = uv_mono_exact,
     .wall_ns = uv_wall_ns,
     .random = uv_random64,
     .timer_start = uv_env_timer_start,

@@ -132,6 +132,16 @@ static bool stepdown_possible(struct engine *e, node_id wanted)
     return false;
 }
 
+/* Recognises `nats stream cluster balance` and `nats consumer cluster balance`, which name both a
+ * cluster and a server for one of several streams or consumers. A handover would move all the
+ * others too, and the tool would report a balance that does not exist. */
+static bool stepdown_balances(const struct api_call *c, const struct cluster_placement *p)
+{
+    if (c->stream == NULL || p->cluster.bytes == 0 || p->preferred.bytes == 0) return false;
+    if (c->consumer != NULL) return c->stream->consumers.count > 1;
+    return state_stream_count(c->engine->o.state, c->stream->account) > 1;
+}
+
 void api_cluster_stepdown(struct api_call *c)
 {
     struct engine *e = c->engine;
@@ -144,6 +154,11 @@ void api_cluster_stepdown(struct api_call *c)
             p->cluster.bytes != 0 && !text_equal(p->cluster, text_of(e->o.cluster_name));
         if (p->tags.count != 0) {
             api_fail(c, JS_CLUSTER_TAGS, "");
+            return;
+        }
+        if (stepdown_balances(c, p)) {
+            api_fail(c, JS_CLUSTER_NO_PEERS,
+                     "leaders cannot be balanced: all streams and consumers share one leader");
             return;
         }
         if (elsewhere || (p->preferred.bytes != 0 && !member_find(e, p->preferred, &wanted))) {
