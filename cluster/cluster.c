@@ -282,8 +282,10 @@ int cluster_open(const struct cluster_options *o, struct cluster **out)
         return rc;
     }
     if (c->o.password[0] == 0 && c->o.tls == NULL)
-        LOG_CODE(WRN, LOG_CLUSTER_AUTH,
-                 "Whoever reaches port %d can join this cluster: no password is set", c->port);
+        logger_line(LOGGER_WRN, LOG_CLUSTER_AUTH,
+                    "The cluster port %d has no password: any process that reaches it can join. Set "
+                    "cluster.authorization (GANNET_CLUSTER_USER and _PASSWORD)",
+                    c->port);
     LOG(INF, "Cluster name is %s", c->o.cluster_name);
     LOG(INF, "Listening for route connections on %s:%d", o->host == NULL ? "0.0.0.0" : o->host,
         c->port);

@@ -14,6 +14,7 @@
 struct cluster;
 struct group_member;
 struct tls_conf;
+struct route_gate;
 
 /* What travels between nodes; the body's format belongs to who registered the type. */
 enum frame_type {
@@ -64,6 +65,7 @@ struct cluster_options {
     size_t route_count;
     const char *user, *password; /* NULL: none */
     struct tls_conf *tls;        /* of all links; it dials, too. NULL: plain */
+    struct route_gate *gate; /* Checks peers' credentials in place of user and password; or NULL. */
     const char *client_urls;     /* told to peers */
     void (*on_peer_up)(void *ctx, struct cluster_peer *p);
     /* dead: the peer's kernel closed or refused: its process is gone. */

@@ -65,6 +65,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
         .user = n->o.cluster_user,
         .password = n->o.cluster_password,
         .tls = n->o.cluster_tls,
+        .gate = n->o.broker.route_gate,
         .client_urls = n->urls,
         .on_peer_up = peer_up,
         .on_peer_down = peer_down,
