@@ -21,11 +21,6 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
-/* As in store/state/entry.h, which raft/ may not include. */
-#define ENTRY_FORMAT 1
-#define ENTRY_HEAD_BYTES 17  /* format, time, how much of it doesn't count */
-#define ENTRY_BATCH_BYTES 28 /* node, incarnation, number, bytes */
-
 #define HEADS_BYTES (ENTRY_HEAD_BYTES + ENTRY_BATCH_BYTES)
 #define OPEN_BYTES_FIRST KIB(4)
 #define GATHER_BATCHES 32u /* so many unapplied: wait for a larger one */
@@ -114,6 +109,16 @@ void propose_free(struct group *g)
 
 /* ---- the open batch ---- */
 
+static void write_batch_header(const struct group *g, struct batch *b)
+{
+    struct writer w = writer_over(b->bytes.at + ENTRY_HEAD_BYTES, ENTRY_BATCH_BYTES);
+    struct batch_header h = {.node = g->self,
+                             .incarnation = propose_incarnation(g),
+                             .number = b->number,
+                             .bytes = (uint32_t)(b->bytes.bytes - HEADS_BYTES)};
+    entry_header_put_batch(&w, h);
+}
+
 static struct batch *seal(struct group *g)
 {
     struct propose *p = of(g);
@@ -124,11 +129,7 @@ static struct batch *seal(struct group *g)
     list_splice(&b->proposals, &p->open);
     writer_fit(&p->writer); /* the log's cache keeps it */
     b->bytes = writer_take(&p->writer);
-    struct writer w = writer_over(b->bytes.at + ENTRY_HEAD_BYTES, ENTRY_BATCH_BYTES);
-    writer_u64(&w, g->self);
-    writer_u64(&w, propose_incarnation(g));
-    writer_u64(&w, b->number);
-    writer_u32(&w, (uint32_t)(b->bytes.bytes - HEADS_BYTES));
+    write_batch_header(g, b);
     p->commands = 0;
     b->sealed = env_mono(g->env);
     b->told = p->told;
@@ -264,7 +265,7 @@ bool propose_passed(const struct group *g, uint64_t number)
 static void renumber(struct group *g, struct batch *b)
 {
     b->number = of(g)->number_next++;
-    memcpy(b->bytes.at + ENTRY_HEAD_BYTES + 16, &b->number, sizeof b->number);
+    write_batch_header(g, b);
 }
 
 static struct text body_of(const struct packed *k)
@@ -389,16 +390,14 @@ int propose_forwarded(struct group *g,
                       struct slice batch)
 {
     struct reader r = reader_of(batch.at, batch.bytes);
-    node_id node = reader_u64(&r);
-    uint64_t incarnation = reader_u64(&r), number = reader_u64(&r);
-    uint32_t bytes = reader_u32(&r);
-    if (r.bad || node != from || number == 0 || bytes == 0 || bytes != reader_left(&r))
+    struct batch_header h = entry_header_get_batch(&r);
+    if (r.bad || h.node != from || h.number == 0 || h.bytes == 0 || h.bytes != reader_left(&r))
         return E_MALFORMED;
     if (batch.bytes > LIMIT_ENTRY_BYTES - ENTRY_HEAD_BYTES) return E_TOOBIG;
     /* What is in an entry is applied by all: nobody outside may put something there. */
     if (!core_peek_member(g->raft, from)) return E_DENIED;
     if (!core_peek_leads(g->raft) || term != core_peek_term(g->raft)) return 0;
-    if (!origins_take(&of(g)->origins, node, incarnation, number, first)) return 0;
+    if (!origins_take(&of(g)->origins, from, h.incarnation, h.number, first)) return 0;
     tell(g, batch.at, batch.bytes);
     pack_add(g, slice_ref(batch), false);
     return 0;
@@ -411,16 +410,6 @@ void propose_leadership(struct group *g)
     origins_clear(&p->origins);
     p->sent_to = 0;
     p->stamped_at.ns = 0; /* of an earlier term, or of none: time since then isn't ours to add */
-}
-
-struct stamp propose_stamp(struct slice payload)
-{
-    struct reader r = reader_of(payload.at, payload.bytes);
-    uint8_t format = reader_u8(&r);
-    struct stamp stamp;
-    stamp.time_ns = reader_i64(&r);
-    stamp.skipped_ns = reader_i64(&r);
-    return r.bad || format != ENTRY_FORMAT ? (struct stamp){0} : stamp;
 }
 
 /* What lies between two signs of a leader, or of its entries, was an outage when it is long. */
@@ -454,9 +443,9 @@ int64_t propose_time(const struct group *g)
  * behind it, time goes on at half speed until that catches up. When it is further on than anybody
  * led since, that is said, so that an outage or a jump of the clock expires nothing (design 4.3).
  */
-static struct stamp stamp_next(struct group *g)
+static struct entry_header stamp_next(struct group *g)
 {
-    struct stamp last = g->pump.stamp, next = last;
+    struct entry_header last = g->pump.stamp, next = last;
     uint64_t now = env_mono(g->env).ns;
     int64_t led = (int64_t)led_ns(g, now);
     bool ours = g->propose.stamped_at.ns != 0;
@@ -468,12 +457,10 @@ static struct stamp stamp_next(struct group *g)
     return next;
 }
 
-static void head_put(struct slice to, struct stamp stamp)
+static void head_put(struct slice to, struct entry_header stamp)
 {
     struct writer w = writer_over(to.at, ENTRY_HEAD_BYTES);
-    writer_u8(&w, ENTRY_FORMAT);
-    writer_i64(&w, stamp.time_ns);
-    writer_i64(&w, stamp.skipped_ns);
+    entry_header_put(&w, stamp);
 }
 
 /* As many batches as one entry takes, at least one. */

@@ -1,24 +1,13 @@
 /* propose.h - commands of one turn into a batch, batches into entries (group.h tells the users'
  * side).
- *
- *   batch: u64 node, u64 incarnation, u64 number, u32 bytes, then the commands
- *   entry: u8 format (1), i64 leader's time, i64 how much of all time until then doesn't count,
- *          then batches until its end
- * The same two heads are in store/state/entry.h, which reads them; raft/ may not see it. Thread:
- * loop. */
+ * Their headers: store/base/entry_header.h. Thread: loop. */
 #pragma once
 
 #include "raft/group.h"
 #include "raft/origins.h"
+#include "store/base/entry_header.h"
 
 struct batch;
-
-/* The leader's, in each entry. */
-struct stamp {
-    int64_t time_ns; /* since 1970 UTC */
-    int64_t
-        skipped_ns; /* of it, while nobody led or the clock jumped: no message grows old by it */
-};
 
 struct propose {
     struct group *group;
@@ -65,8 +54,6 @@ void propose_leadership(struct group *g);
 void propose_entry_applied(struct group *g);
 /* Now and then: was the oldest batch lost on the way? */
 void propose_check(struct group *g);
-/* Of an entry's payload; zeros: it has none. */
-struct stamp propose_stamp(struct slice payload);
 /* Somebody leads, this node or another: the group's time goes on. */
 void propose_led(struct group *g);
 /* The group's own: the newest entry's time, moved on while somebody led since. ns since 1970; 0:

@@ -28,7 +28,9 @@ static void fetched(struct fetch *f)
 void pump_stamp(struct group *g, struct slice payload)
 {
     struct pump *p = &g->pump;
-    struct stamp stamp = propose_stamp(payload);
+    struct reader r = reader_of(payload.at, payload.bytes);
+    struct entry_header stamp = entry_header_get(&r);
+    if (r.bad) return;
     if (stamp.skipped_ns > p->stamp.skipped_ns) p->stamp.skipped_ns = stamp.skipped_ns;
     if (stamp.time_ns <= p->stamp.time_ns) return;
     p->stamp.time_ns = stamp.time_ns;

@@ -16,7 +16,7 @@ struct pump {
     struct mono waits;    /* since when it refuses that entry */
     bool running;         /* on the stack: what apply calls may not come back in */
     struct conf conf;     /* the newest configuration applied */
-    struct stamp stamp;   /* of the newest command applied or appended */
+    struct entry_header stamp;   /* of the newest command applied or appended */
     struct mono seen;     /* when that came, moved on by outages; 0: none in this process */
     struct slice pending; /* of index + 1, refused so far */
     struct fetch fetch;
