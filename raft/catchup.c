@@ -13,9 +13,9 @@
  * meanwhile. The source dies: the fetcher says so by taking the next offer. We lead, or committed
  * beyond it: the fetch stops. A crash before the record: the old state and log are as they were.
  *
- * A blind group (group_options.blind) has a log, but no state that can be used: it asks for a
- * checkpoint itself, once a second. What it adopts lies in its log, which goes on from there: nothing
- * that this node acknowledged is given up, and it has had its vote all the time. */
+ * In PHASE_AWAITING_CHECKPOINT a group has a log, but no state that can be used: it asks for a
+ * checkpoint itself, once a second. What it adopts lies in its log, which goes on from there:
+ * nothing that this node acknowledged is given up, and it has had its vote all the time. */
 #include "raft/catchup.h"
 
 #include <raft.h>
@@ -178,7 +178,7 @@ void catchup_offered(struct group *g, struct peer *p, const struct rpc *m)
     }
     if (have(g, m->index, m->index_term)) {
         claim(g, leader == NULL ? p : leader, m->index);
-        if (g->o.blind == 0 || c->need == 0 || m->index < c->need) return;
+        if (!group_awaits_checkpoint(g) || c->need == 0 || m->index < c->need) return;
     }
     c->offered = env_mono(g->env);
     if (g->o.catchup.fetch == NULL || c->fetched) return;
@@ -227,7 +227,7 @@ void catchup_check(struct group *g)
         else if (useful(g, p))
             offer(g, p);
     }
-    if (g->o.blind != 0) {
+    if (group_awaits_checkpoint(g)) {
         ask_refill(g);
         return;
     }
@@ -255,7 +255,7 @@ static bool lies_in_log(const struct group *g, const struct group_checkpoint *c)
 static void adopt(struct group *g)
 {
     struct catchup *c = &g->catchup;
-    bool refilled = g->o.blind != 0 && lies_in_log(g, &c->here);
+    bool refilled = group_awaits_checkpoint(g) && lies_in_log(g, &c->here);
     bool busy = g->io.unfinished != 0 || !log_idle(g->log) || g->io.put != NULL;
     if (!refilled && (busy || core_peek_snapshot_pending(g->raft))) return;
     bool late = core_peek_leads(g->raft) || have(g, c->here.index, c->here.term);
@@ -302,7 +302,7 @@ void catchup_adopt(struct group *g)
         log_reset(g->log, c->index, c->term, &c->config);
 }
 
-uint64_t group_blind_ns(const struct group *g)
+uint64_t group_unoffered_ns(const struct group *g)
 {
-    return g->o.blind == 0 ? 0 : env_mono(g->env).ns - g->catchup.offered.ns;
+    return !group_awaits_checkpoint(g) ? 0 : env_mono(g->env).ns - g->catchup.offered.ns;
 }

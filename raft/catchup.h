@@ -20,7 +20,7 @@ struct catchup {
     log_term claimed; /* in this term its leader was told what we have */
     node_id delegate; /* the follower that offered one last, */
     log_term delegate_term;
-    /* Of a blind group: */
+    /* While it awaits a checkpoint: */
     log_index found;      /* the log's last entry when it was opened */
     log_index need;       /* a checkpoint there or later mends the state; 0: not known yet */
     struct mono offered;  /* when one was offered last, or the group was opened */
@@ -33,7 +33,7 @@ void catchup_send(struct group *g, struct peer *p);
 void catchup_result(struct group *g, struct peer *p, const struct rpc *m);
 /* The link is new: what was offered may be lost. */
 void catchup_peer_up(struct group *g, struct peer *p);
-/* A blind peer wants a checkpoint, whatever the core thinks of its log. */
+/* A peer with a corrupt state wants a checkpoint, whatever the core thinks of its log. */
 void catchup_asked(struct group *g, struct peer *p, const struct rpc *m);
 /* Has it said so a moment ago? */
 bool catchup_refills(const struct group *g, const struct peer *p);

@@ -89,6 +89,11 @@ struct group {
     struct mono contact; /* when a leader was last heard, or we led */
 };
 
+static inline bool group_awaits_checkpoint(const struct group *g)
+{
+    return g->o.phase == PHASE_AWAITING_CHECKPOINT;
+}
+
 /* All entries into the core end here: what libraft needs done outside of it (raft.md 2.14). */
 void group_after(struct group *g);
 /* Runs the end of the turn: batches, rounds, streams. */

@@ -38,7 +38,7 @@ bool delegate_ask(struct group *g, struct peer *p, log_index need)
 {
     struct delegation *d = &p->delegation;
     struct mono now = env_mono(g->env);
-    if (g->o.blind != 0) return true; /* its successor will see to it */
+    if (group_awaits_checkpoint(g)) return true; /* its successor will see to it */
     if (now.ns >= d->until.ns) {
         node_id to = g->catchup.source.index >= need ? 0 : choose(g, p);
         *d = (struct delegation){.to = to, .failed = d->failed, .index = need};
@@ -88,7 +88,7 @@ static bool can_serve(const struct group *g, log_index need)
     struct mono failed = g->catchup.failed;
     if (failed.ns != 0 && env_mono(g->env).ns - failed.ns < KEEP_NS) return false;
     if (group_log_writing_ns(g) > HANGS_NS || group_apply_waiting_ns(g) > HANGS_NS) return false;
-    return g->o.blind == 0 && g->pump.index >= need;
+    return !group_awaits_checkpoint(g) && g->pump.index >= need;
 }
 
 void delegate_asked(struct group *g, struct peer *from, const struct rpc *m)

@@ -258,14 +258,14 @@ static int log_fits(struct group *g)
 {
     log_index first = log_first(g->log), last = log_last(g->log), at = g->durable_index;
     bool fits = at == 0 ? first == 1 : at <= last && at + 1 >= first;
-    if (g->o.blind != 0) fits = at != 0 && g->o.blind <= last;
+    if (group_awaits_checkpoint(g)) fits = at != 0 && g->o.state_index <= last;
     if (fits && at != 0) fits = log_term_at(g->log, at) == g->durable_term;
     if (fits) return 0;
     LOG_CODE(ERR, LOG_CORRUPT,
              "%s: the log holds entries %llu to %llu, the store is at %llu (term %llu): they don't "
              "belong together",
              g->o.dir, (unsigned long long)first, (unsigned long long)last,
-             (unsigned long long)(g->o.blind != 0 ? g->o.blind : at),
+             (unsigned long long)(group_awaits_checkpoint(g) ? g->o.state_index : at),
              (unsigned long long)g->durable_term);
     return E_CORRUPT;
 }
@@ -285,7 +285,7 @@ static void defaults(struct group *g)
 static void find_state(struct group *g)
 {
     g->durable_index = g->o.sm.index(g->o.sm.ctx, &g->durable_term);
-    if (g->o.blind == 0) return;
+    if (!group_awaits_checkpoint(g)) return;
     log_index first = log_first(g->log);
     g->durable_index = first == 1 ? 1 : first - 1;
     g->durable_term = log_term_at(g->log, g->durable_index);

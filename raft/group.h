@@ -3,6 +3,7 @@
 #pragma once
 
 #include "raft/log/log.h"
+#include "raft/phase.h"
 #include "raft/sm.h"
 #include "raft/transport.h"
 #include "store/base/env.h"
@@ -57,10 +58,11 @@ struct group_options {
     /* The record of a checkpoint that was adopted; the state machine holds it already. Must outlive
      * group_start. NULL: none. Harmless when it was heeded before. */
     const struct group_checkpoint *adopt;
-    /* Not 0: the state below is damaged, and was at this entry or further. The log is whole, so
-     * this node goes on voting and keeping entries; it applies nothing, serves nothing, leads only
-     * to hand over, and asks the leader for a checkpoint until one is adopted (raft/catchup.h). */
-    log_index blind;
+    /* The node's recovery phase at its start. Only PHASE_AWAITING_CHECKPOINT changes what the
+     * group does (raft/catchup.h). */
+    enum node_phase phase;
+    /* In that phase: the entry that the corrupt state had reached. The log must reach it, too. */
+    log_index state_index;
     /* We became leader and have applied an entry of our own term; or lost it; or the leader (0:
      * none) changed. */
     void (*on_leader)(void *ctx, node_id leader, log_term term, bool self);
@@ -196,8 +198,8 @@ void group_checkpoint_fetched(struct group *g, const struct group_checkpoint *c)
 /* Did source offer its checkpoint for the present leader? Then both have a state, and are here. */
 bool group_checkpoint_delegated(const struct group *g, node_id source);
 
-/* A blind group: for how long nobody has offered it a state. 0: it isn't blind. */
-uint64_t group_blind_ns(const struct group *g);
+/* Returns how long this node has awaited a checkpoint without an offer; 0 if it awaits none. */
+uint64_t group_unoffered_ns(const struct group *g);
 
 /* ---- from the transport ---- */
 void group_recv(struct group *g, node_id from, enum transport_lane lane, struct slice message);

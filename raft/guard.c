@@ -13,7 +13,7 @@
 #define HINT_MS_MAX 60u
 #define GREY_HANDOVER_NS (1 * NS_PER_S)
 #define REPLAY_NS (500 * NS_PER_MS)
-#define BLIND_NS (1 * NS_PER_S)
+#define STATELESS_NS (1 * NS_PER_S)
 #define GREY_SILENT_NS (5 * NS_PER_S)
 
 /* ---- persistence ---- */
@@ -458,8 +458,8 @@ void guard_replay(struct group *g)
 {
     struct guard *gd = &g->guard;
     struct mono now = env_mono(g->env);
-    if (gd->leading && g->o.blind != 0 && now.ns >= gd->blind_due.ns) {
-        gd->blind_due.ns = now.ns + BLIND_NS;
+    if (gd->leading && group_awaits_checkpoint(g) && now.ns >= gd->stateless_due.ns) {
+        gd->stateless_due.ns = now.ns + STATELESS_NS;
         handover_start(g, 0, NULL, NULL);
     }
     if (!gd->leading || g->committed < gd->barrier || g->pump.index >= gd->barrier) {

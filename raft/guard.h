@@ -21,7 +21,7 @@ struct guard {
     struct rpc late_message;
     bool behind; /* our disk is slow: leadership was offered to others */
     struct mono replays; /* since when only its own apply keeps this leader from serving; 0: not */
-    struct mono blind_due; /* from then on a leader without a state hands over at once again */
+    struct mono stateless_due; /* from then on a leader without a state hands over at once again */
 };
 /* An AppendEntries on its way to the core; the checks cut it down. */
 struct incoming {

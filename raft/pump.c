@@ -116,7 +116,7 @@ void pump_run(struct group *g)
 {
     struct pump *p = &g->pump;
     log_index limit = limit_of(g);
-    if (p->index >= limit || p->refused || g->o.blind != 0) return;
+    if (p->index >= limit || p->refused || group_awaits_checkpoint(g)) return;
     CHECK(!p->running);
     p->running = true;
     size_t bytes = 0;

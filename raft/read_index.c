@@ -78,7 +78,7 @@ static struct read_index *ready(struct group *g)
 
 void read_index_applied(struct group *g)
 {
-    if (g->o.blind != 0) return; /* where its state stands is nothing that can be read */
+    if (group_awaits_checkpoint(g)) return; /* where its state stands is nothing that can be read */
     for (struct read_index *read; (read = ready(g)) != NULL;) {
         list_remove(&read->node);
         read->done(read);

@@ -15,6 +15,12 @@
 #define START_BYTES MIB(4)
 #define REFILL "refill"
 
+static void enter(struct node_life *l, enum node_phase phase)
+{
+    CHECK(phase_may_follow(l->phase, phase));
+    l->phase = phase;
+}
+
 /* Have others what this node holds? One that the others dial has no routes of its own. */
 static bool has_copies(const struct node_life *l)
 {
@@ -31,7 +37,7 @@ static void guard(struct node_life *l)
 
 const char *node_life_state_dir(const struct node_life *l)
 {
-    return l->refilling ? REFILL : "data";
+    return l->phase == PHASE_AWAITING_CHECKPOINT ? REFILL : "data";
 }
 
 /* The log must reach as far as the state did, or it isn't whole; boots tells. */
@@ -49,7 +55,7 @@ static void remove_refill(const struct node_life *l)
 
 static int move_aside(struct node_life *l)
 {
-    l->refilling = false;
+    enter(l, PHASE_OPENING);
     int rc = quarantine_move(&l->quarantine);
     boots_load(l->env, l->quarantine.dir, &l->boots);
     return rc;
@@ -78,37 +84,37 @@ static int settle(struct node_life *l)
     if (adopt_waits(l->env, q->dir)) return replace(l);
     if (!may_refill(l)) return move_aside(l);
     adopt_forget(l->env, q->dir); /* of what is damaged now */
-    l->refilling = true;
+    enter(l, PHASE_AWAITING_CHECKPOINT);
     return 0;
 }
 
-static int open_once(struct node_life *l, const struct node_life_store *o)
+static int open_once(struct node_life *l, const struct node_life_store *o, bool *state_failed)
 {
     remove_refill(l);
-    l->state_damaged = false;
-    if (l->refilling)
+    *state_failed = false;
+    if (l->phase == PHASE_AWAITING_CHECKPOINT)
         LOG_CODE(
             WRN, LOG_CORRUPT,
             "this node's state is damaged: its log votes on, and a peer's copy of the state is "
             "fetched");
-    int rc = o->open(o->ctx);
+    int rc = o->open(o->ctx, state_failed);
     if (rc == E_IO && has_copies(l) && quarantine_disk_failed(&l->quarantine)) rc = E_CORRUPT;
     if (rc == E_CORRUPT && has_copies(l)) o->close(o->ctx);
     return rc;
 }
 
-static int open_damaged(struct node_life *l, const struct node_life_store *o)
+static int open_damaged(struct node_life *l, const struct node_life_store *o, bool state_failed)
 {
     int rc = E_CORRUPT;
-    if (l->state_damaged && !l->refilling && may_refill(l)) {
+    if (state_failed && l->phase != PHASE_AWAITING_CHECKPOINT && may_refill(l)) {
         quarantine_mark(&l->quarantine, "it can't be opened\n");
         adopt_forget(l->env, l->quarantine.dir);
-        l->refilling = true;
-        rc = open_once(l, o);
+        enter(l, PHASE_AWAITING_CHECKPOINT);
+        rc = open_once(l, o, &state_failed);
     }
     if (rc != E_CORRUPT) return rc;
     rc = move_aside(l);
-    return rc == 0 ? open_once(l, o) : rc;
+    return rc == 0 ? open_once(l, o, &state_failed) : rc;
 }
 
 int node_life_open(struct node_life *l, const char *store_dir, const struct node_life_store *o)
@@ -117,14 +123,16 @@ int node_life_open(struct node_life *l, const char *store_dir, const struct node
     l->opened = env_mono(l->env);
     quarantine_init(q, l->env, store_dir);
     boots_load(l->env, q->dir, &l->boots);
+    bool state_failed = false;
     int rc = settle(l);
-    if (rc == 0) rc = open_once(l, o);
+    if (rc == 0) rc = open_once(l, o, &state_failed);
     if (rc == E_CORRUPT && !has_copies(l))
         quarantine_refuse(q);
     else if (rc == E_CORRUPT)
-        rc = open_damaged(l, o);
-    l->emptied = rc == 0 && quarantine_emptied(q);
-    if (l->emptied && !l->clustered) {
+        rc = open_damaged(l, o, state_failed);
+    if (rc == 0 && l->phase == PHASE_OPENING)
+        enter(l, quarantine_emptied(q) ? PHASE_REJOINING : PHASE_SERVING);
+    if (l->phase == PHASE_REJOINING && !l->clustered) {
         LOG(ERR, "%s was emptied to be filled by a cluster, but none is configured: see %s/emptied",
             q->dir, q->dir);
         rc = E_CORRUPT;
@@ -172,11 +180,11 @@ void node_life_left(struct node_life *l, struct group *g, node_id peer)
         known = known || members[i].id == peer;
     if (!known || l->restart == NULL || !has_copies(l)) return;
     if (at_work(l, g)) {
-        if (!l->stayed && peer != 0)
+        if (!l->refusal_logged && peer != 0)
             LOG_CODE(ERR, LOG_MEMBER,
                      "a member was made a cluster of its own while this one works: it is refused; "
                      "empty its store folder and start it again");
-        l->stayed = true;
+        l->refusal_logged = true;
         return;
     }
     LOG_CODE(ERR, LOG_MEMBER, "%s: its data of before is set aside, and it joins anew",
@@ -185,14 +193,27 @@ void node_life_left(struct node_life *l, struct group *g, node_id peer)
     if (quarantine_give_up(&l->quarantine) == 0) l->restart(l->ctx);
 }
 
+void node_life_unfit(struct node_life *l, struct group *g, const char *reason)
+{
+    if (!phase_may_follow(l->phase, PHASE_STATE_UNFIT)) return;
+    enter(l, PHASE_STATE_UNFIT);
+    l->unfit_reason = reason;
+    node_life_give_up(l, g);
+}
+
+void node_life_stop(struct node_life *l)
+{
+    enter(l, PHASE_STOPPING);
+}
+
 void node_life_give_up(struct node_life *l, struct group *g)
 {
-    if (l->unfit == NULL || l->restart == NULL) return;
+    if (l->phase != PHASE_STATE_UNFIT || l->restart == NULL) return;
     if (group_leads(g)) {
         group_handover(g, 0, NULL, NULL);
         return;
     }
-    quarantine_mark(&l->quarantine, l->unfit);
+    quarantine_mark(&l->quarantine, l->unfit_reason);
     l->restart(l->ctx);
 }
 
@@ -213,7 +234,7 @@ bool node_life_make_room(struct node_life *l, uint64_t bytes)
     }
     if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
     quarantine_make_room(q, aside); /* what follows takes some */
-    if (!l->refilling) return room_to_start(l);
+    if (l->phase != PHASE_AWAITING_CHECKPOINT) return room_to_start(l);
     if (quarantine_set_aside(q, "data") != 0) return false;
     quarantine_make_room(q, bytes);
     quarantine_mark(q, QUARANTINE_DIFFERS ": it has made way for a copy\n"); /* now there is room */
@@ -281,11 +302,12 @@ bool node_life_removed(struct env *env, const char *store_dir)
 static void look_whether_joined(struct node_life *l, const struct group *g, node_id self, bool settled)
 {
     struct group_member members[LIMIT_VOTERS * 2];
-    size_t count = l->emptied ? group_members(g, members, ARRAY_COUNT(members)) : 0;
+    size_t count =
+        l->phase == PHASE_REJOINING ? group_members(g, members, ARRAY_COUNT(members)) : 0;
     for (size_t i = 0; i < count; i++) {
         if (members[i].id != self || members[i].waits || !(members[i].voter || settled)) continue;
         quarantine_joined(&l->quarantine);
-        l->emptied = false;
+        enter(l, PHASE_SERVING);
     }
 }
 
@@ -304,13 +326,13 @@ void node_life_look(struct node_life *l, struct group *g, node_id self, log_inde
     size_t count = group_members(g, members, ARRAY_COUNT(members));
     node_life_give_up(l, g);
     look_whether_joined(l, g, self, true);
-    if (l->refilling && group_blind_ns(g) > ALONE_NS && !quarantine_differs(&l->quarantine) &&
-        quarantine_bytes_of(&l->quarantine, "data") != 0) {
+    if (l->phase == PHASE_AWAITING_CHECKPOINT && group_unoffered_ns(g) > ALONE_NS &&
+        !quarantine_differs(&l->quarantine) && quarantine_bytes_of(&l->quarantine, "data") != 0) {
         try_again(l);
         return;
     }
     uint32_t holders = count == 0 ? l->boots.members : boots_holders(members, count, self);
-    flushed = l->refilling ? l->boots.flushed : boots_flushed(flushed);
+    flushed = l->phase == PHASE_AWAITING_CHECKPOINT ? l->boots.flushed : boots_flushed(flushed);
     l->boots.members = holders;
     l->boots.flushed = flushed;
     guard(l);

@@ -24,21 +24,19 @@ struct node_life {
     struct quarantine quarantine;
     struct boots boots;
     struct mono opened;
-    bool stayed; /* it has said that it doesn't give way */
-    bool emptied;       /* its store was moved aside, and it isn't a member again yet */
-    bool state_damaged; /* said by open */
-    const char *unfit;  /* why its state, which runs, must be replaced by the others'; NULL: it is fine */
-    bool refilling;     /* it runs on a state that is empty, until a copy is here */
+    enum node_phase phase;
+    const char *unfit_reason;  /* In PHASE_STATE_UNFIT: the text for the mark. */
+    bool refusal_logged;       /* It has logged that it refuses a salvaged member. */
     struct env_worker *worker; /* writes boots */
     struct env_job job;
     struct boots writing;
     bool busy;
 };
 
-/* Opens the store by o's calls, as often as it takes. open says in state_damaged when it was the
- * state that gave E_CORRUPT; while `refilling` it takes the state of node_life_state_dir. */
+/* Opens the store by o's calls, as often as it takes. open takes the state from
+ * node_life_state_dir, and sets *state_failed if the error came from the state, not the log. */
 struct node_life_store {
-    int (*open)(void *ctx);
+    int (*open)(void *ctx, bool *state_failed);
     void (*close)(void *ctx); /* whatever open left */
     void *ctx;
 };
@@ -55,8 +53,10 @@ bool node_life_removed(struct env *env, const char *store_dir);
 void node_life_look(struct node_life *l, struct group *g, node_id self, log_index flushed);
 /* An entry was applied that may have given this node its vote: its log counts from then on. */
 void node_life_passed(struct node_life *l, const struct group *g, node_id self);
-/* With a state that is `unfit` the process starts again, to fetch theirs; but first
- * somebody who is right leads. When that was noticed, and when leadership changed. */
+/* Enters PHASE_STATE_UNFIT, unless the node is past using its state anyway. */
+void node_life_unfit(struct node_life *l, struct group *g, const char *reason);
+/* In PHASE_STATE_UNFIT: hands leadership over, or restarts if another node leads. Call it when
+ * leadership changes. */
 void node_life_give_up(struct node_life *l, struct group *g);
 /* The cluster of that peer was recovered after ours lost most of its members (raft/salvage.h). When it was
  * one of them, this node was given up: its store goes aside, and it joins as somebody new. But a cluster
@@ -69,5 +69,7 @@ void node_life_left(struct node_life *l, struct group *g, node_id peer);
 bool node_life_make_room(struct node_life *l, uint64_t bytes);
 /* It is empty, and others have the data that it will get. At its next start it knows that. */
 void node_life_joining(struct node_life *l);
+/* Enters PHASE_STOPPING. */
+void node_life_stop(struct node_life *l);
 /* Waits for what is being written. */
 void node_life_close(struct node_life *l);

@@ -179,8 +179,7 @@ static void flush_for_checkpoint(void *ctx)
 }
 static void give_up_state(struct node *n, const char *why)
 {
-    n->life.unfit = n->stopping ? NULL : why;
-    node_life_give_up(&n->life, n->group);
+    node_life_unfit(&n->life, n->group, why);
 }
 static void differs(void *ctx)
 {
@@ -249,7 +248,8 @@ static int open_group(struct node *n, const char *log_dir)
         .log_bytes_max = n->o.log_bytes_max,
         .catchup = node_catchup_seam(n->catchup),
         .adopt = node_catchup_record(n->catchup),
-        .blind = n->life.refilling ? n->life.boots.flushed : 0,
+        .phase = n->life.phase,
+        .state_index = n->life.boots.flushed,
         .on_leader = on_leader,
         .gathered = gathered,
         .gathered_all = gathered_all,
@@ -272,7 +272,8 @@ static uint64_t name_digest(const struct node *n)
 static int count_boot(struct node *n)
 {
     struct log_facts facts = *group_facts(n->group);
-    if (!n->life.refilling) n->life.boots.flushed = boots_flushed(n->flush.flushed);
+    if (n->life.phase != PHASE_AWAITING_CHECKPOINT)
+        n->life.boots.flushed = boots_flushed(n->flush.flushed);
     int rc = boots_count(n->o.env, n->life.quarantine.dir, &n->life.boots, &facts);
     if (rc == 0) rc = group_facts_store(n->group, &facts);
     n->self = boots_node_id(BUG_AMNESIAC_VOTES ? name_digest(n) : facts.incarnation);
@@ -307,14 +308,14 @@ static int open_state(struct node *n, const char *data_dir)
     return rc;
 }
 
-static int open_store(void *ctx)
+static int open_store(void *ctx, bool *state_failed)
 {
     struct node *n = ctx;
     char log_dir[1100], data_dir[1100];
     int rc = store_dirs(n, log_dir, data_dir, sizeof log_dir);
     if (rc != 0) return rc;
     rc = open_state(n, data_dir);
-    n->life.state_damaged = rc == E_CORRUPT || rc == E_IO;
+    *state_failed = rc == E_CORRUPT || rc == E_IO;
     if (rc == 0) rc = open_group(n, log_dir);
     /* Our log under somebody else's identity: a folder that isn't ours would have other names. */
     if (rc == E_FOREIGN) rc = E_CORRUPT;
@@ -347,7 +348,7 @@ static int open_jetstream(struct node *n)
 
 static void watch_digests(struct node *n)
 {
-    if (n->cluster == NULL || n->life.refilling) return;
+    if (n->cluster == NULL || n->life.phase == PHASE_AWAITING_CHECKPOINT) return;
     struct digest_watch_options o = {.cluster = n->cluster,
                                      .group = n->group,
                                      .self = n->self,
@@ -411,7 +412,7 @@ static void watch_disk(struct node *n)
 /* Everything is read once in about a day, from now on. Not what is about to be replaced. */
 static void start_scrub(struct node *n)
 {
-    if (n->life.refilling) return;
+    if (n->life.phase == PHASE_AWAITING_CHECKPOINT) return;
     uint64_t store = (uint64_t)n->o.scrub_rate, log = store;
     if (n->o.scrub_rate < 0) {
         store = store_stats(n->store).disk_bytes / NODE_SCRUB_S;
@@ -541,7 +542,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
 {
     CHECK(!n->stopping);
     n->stopping = true;
-    n->life.unfit = NULL; /* it is noticed again */
+    node_life_stop(&n->life);
     n->stopped = done;
     n->stopped_ctx = ctx;
     env_timer_stop(&n->idle_flush);

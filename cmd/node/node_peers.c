@@ -131,7 +131,7 @@ static void form_cluster(struct node *n, bool empty)
     struct group_member first[LIMIT_VOTERS];
     struct cluster_bootstrap_options bo = {.cluster = n->cluster,
                                            .empty = empty,
-                                           .emptied = n->life.emptied,
+                                           .emptied = n->life.phase == PHASE_REJOINING,
                                            .joined = empty && n->life.boots.members > 1,
                                            .agreed = bootstrap_agreed,
                                            .joining = bootstrap_joining,

@@ -46,7 +46,7 @@ struct raft_node {
     unsigned adopts, stops; /* of a checkpoint */
     unsigned makes;         /* times that a checkpoint was asked for here */
     uint64_t offered;       /* the id of the one that this node was told to fetch; 0: none */
-    log_index blind;        /* for the next start: its state is damaged, and was there */
+    log_index corrupt_at;   /* for the next start: its state is damaged, and was there */
     bool hangs;             /* its disk: it acknowledges nothing, and answers from memory */
     const struct group_checkpoint *adopt; /* for the next start */
 };

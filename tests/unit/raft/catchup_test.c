@@ -141,7 +141,7 @@ static void node_with_a_damaged_state_votes_on_and_is_refilled(void **state)
     unsigned leader = raft_world_leader(w), damaged = other_than(leader),
              dead = 6 - leader - damaged;
     struct raft_node *n = &w->n[damaged];
-    n->blind = n->toy.index;
+    n->corrupt_at = n->toy.index;
     raft_world_stop(w, damaged);
     raft_world_stop(w, dead);
     raft_world_start(w, damaged);
@@ -160,7 +160,7 @@ static void node_with_a_damaged_state_votes_on_and_is_refilled(void **state)
     raft_world_wait(w, checkpoint_is_adopted, "the adoption");
     raft_world_propose_many(w, leader, 50);
     raft_world_stop(w, damaged);
-    n->blind = 0;
+    n->corrupt_at = 0;
     n->adopt = &c;
     n->toy = whole;
     n->toy.durable_index = whole.index;

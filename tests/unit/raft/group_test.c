@@ -376,7 +376,7 @@ static void leadership_is_handed_over_without_an_election_timeout(void **state)
 }
 
 /* Elected for its log, it gives leadership to who has a state, too. */
-static void blind_leader_hands_over(void **state)
+static void leader_without_a_state_hands_over(void **state)
 {
     struct raft_world *w = *state;
     raft_world_propose_many(w, 1, 50);
@@ -386,7 +386,7 @@ static void blind_leader_hands_over(void **state)
     raft_world_stop(w, other_than(leader));
     raft_world_propose_many(w, leader, 10);
     raft_world_wait_acked(w, 60);
-    w->n[leader].blind = w->n[leader].toy.index;
+    w->n[leader].corrupt_at = w->n[leader].toy.index;
     raft_world_stop(w, leader); /* only it and the third have the newest entries */
     raft_world_stop(w, 6 - leader - other_than(leader));
     raft_world_start(w, other_than(leader));
@@ -420,7 +420,8 @@ static void damaged_state_ahead_of_its_log_is_refused(void **state)
                               .identity = 2,
                               .sm = {.ctx = &w->n[2], .index = no_state},
                               .transport = {.connected = not_connected},
-                              .blind = 1000};
+                              .phase = PHASE_AWAITING_CHECKPOINT,
+                              .state_index = 1000};
     struct group *group = NULL;
     assert_int_equal(group_open(&o, &group), E_CORRUPT);
 }
@@ -439,7 +440,7 @@ static void damaged_node_takes_only_what_was_committed_for_that(void **state)
     raft_world_run(w, 100 * NS_PER_MS);
     log_close(log);
     w->cut[1][2] = w->cut[2][1] = w->cut[2][3] = w->cut[3][2] = true;
-    w->n[2].blind = 1000;
+    w->n[2].corrupt_at = 1000;
     raft_world_start(w, 2);
     assert_int_equal(group_committed(w->n[2].group), 1000);
 }
@@ -496,7 +497,7 @@ int main(void)
                                         end),
         cmocka_unit_test_setup_teardown(leadership_is_handed_over_without_an_election_timeout,
                                         three, end),
-        cmocka_unit_test_setup_teardown(blind_leader_hands_over, three, end),
+        cmocka_unit_test_setup_teardown(leader_without_a_state_hands_over, three, end),
         cmocka_unit_test_setup_teardown(damaged_state_ahead_of_its_log_is_refused, three, end),
         cmocka_unit_test_setup_teardown(damaged_node_takes_only_what_was_committed_for_that, three,
                                         end),

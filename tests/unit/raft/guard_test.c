@@ -323,7 +323,7 @@ static void nodes_without_a_state_hand_over_at_leisure(void **state)
     struct raft_world *w = *state;
     log_term term = group_term(w->n[settled(w)].group);
     for (unsigned k = 1; k <= w->nodes; k++) {
-        w->n[k].blind = w->n[k].toy.index;
+        w->n[k].corrupt_at = w->n[k].toy.index;
         raft_world_stop(w, k);
     }
     for (unsigned k = 1; k <= w->nodes; k++)

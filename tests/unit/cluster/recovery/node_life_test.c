@@ -30,7 +30,8 @@ static void emptied_node_without_a_vote_is_a_member_again(void **state)
     struct raft_world *w = *state;
     char dir[200], command[300];
     static struct node_life life; /* a worker may still have its job when the test fails */
-    life = (struct node_life){.env = w->env, .clustered = true, .peers = true, .emptied = true};
+    life = (struct node_life){
+        .env = w->env, .clustered = true, .peers = true, .phase = PHASE_REJOINING};
     snprintf(dir, sizeof dir, "%s/store", w->dir);
     mkdir(dir, 0700);
     quarantine_init(&life.quarantine, w->env, dir);
@@ -60,8 +61,10 @@ static void state_that_made_way_for_a_copy_is_never_tried_again(void **state)
 {
     struct raft_world *w = *state;
     char dir[200], command[600];
-    struct node_life life = {
-        .env = w->env, .refilling = true, .restart = no_restart, .boots = {.flushed = 1}};
+    struct node_life life = {.env = w->env,
+                             .phase = PHASE_AWAITING_CHECKPOINT,
+                             .restart = no_restart,
+                             .boots = {.flushed = 1}};
     snprintf(dir, sizeof dir, "%s/store", w->dir);
     snprintf(command, sizeof command, "mkdir -p %s/jetstream/data && echo old >%s/jetstream/data/a",
              dir, dir);
