@@ -119,6 +119,7 @@ static void on_peer_forget(void *ctx, node_id peer)
 {
     struct broker *b = ctx;
     router_peer_gone(b->router, peer);
+    if (b->engine != NULL) engine_peer_lost(b->engine, peer);
 }
 
 static bool on_allowed(void *ctx, const struct conn *from, struct text subject, bool hears)
@@ -317,6 +318,7 @@ static void open_engine(struct broker *b)
                                 .max_payload = o->max_payload,
                                 .max_memory = o->js_max_memory,
                                 .max_file = o->js_max_file,
+                                .storage_limits = o->js_limited ? &o->js_storage_limits : NULL,
                                 .limits = {.ack_pending = o->js_max_ack_pending,
                                            .request_batch = o->js_max_request_batch,
                                            .duplicates_ns = o->js_duplicate_window_ns},

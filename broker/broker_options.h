@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "store/state/entry.h"
+
 struct account;
 struct accounts;
 struct cluster_route;
@@ -85,6 +87,8 @@ struct broker_options {
     unsigned js_api_level; /* the broker's own */
     const char *store_dir;
     int64_t js_max_memory, js_max_file;
+    bool js_limited; /* Whether js_storage_limits is filled in; it is what the config says. */
+    struct server_limits js_storage_limits;
     int64_t js_max_ack_pending, js_max_request_batch, js_duplicate_window_ns; /* 0: no limit */
     int64_t js_default_max_consumers; /* Per stream, where nothing else limits them; <= 0: none. */
     const char *http_host;

@@ -12,6 +12,7 @@
 
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
+#include "broker/js/api/reply_rescue.h"
 #include "broker/js/api/restore.h"
 #include "broker/js/api/snapshot_send.h"
 #include "broker/js/common/advisory.h"
@@ -44,6 +45,7 @@
 #include "store/base/json_out.h"
 #include "store/base/logger.h"
 #include "store/state/audience.h"
+#include "store/state/level.h"
 
 /* ---- clock ---- */
 
@@ -327,6 +329,11 @@ static void on_terminated(void *ctx,
     engine_consumer_dirty(c->engine);
 }
 
+static void on_reply(void *ctx, const struct state_reply *reply)
+{
+    reply_rescue_keep(ctx, reply);
+}
+
 /* After engine_free the state may still apply: only the proposer listens then. */
 static void watcher_detach(struct state_watcher *w)
 {
@@ -354,6 +361,7 @@ void engine_watcher(struct engine *e, struct state_watcher *w)
     w->delivered = on_delivered;
     w->acked = on_acked;
     w->terminated = on_terminated;
+    w->reply = on_reply;
     e->watcher = w;
 }
 
@@ -363,6 +371,9 @@ static void tick_timer(struct env_timer *t)
 {
     struct engine *e = CONTAINER_OF(t, struct engine, tick);
     engine_accounts_open(e);
+    if (e->leads && state_level(e->o.state) >= LEVEL_STORAGE_LIMITS)
+        engine_accounts_storage_limits(e);
+    reply_rescue_tick(e);
     engine_frames_tick(e);
     LIST_FOREACH (s, &e->streams) {
         struct js_stream *js = CONTAINER_OF(s, struct js_stream, node);
@@ -400,6 +411,9 @@ struct engine *engine_new(const struct engine_options *o)
                             &e->readers,    &e->rounds,   &e->ordered,       &e->copying};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
+    list_init(&e->rescue.origins);
+    list_init(&e->rescue.orphans);
+    writer_init(&e->ack_writer, 256);
     unreadable_init(e);
     map_init(&e->pulls, env_random(o->env), NULL);
     map_init(&e->waitings, env_random(o->env), NULL);
@@ -471,6 +485,11 @@ void engine_peer_up(struct engine *e)
     env_timer_start(&e->tick, 0);
 }
 
+void engine_peer_lost(struct engine *e, node_id peer)
+{
+    reply_rescue_peer_lost(e, peer);
+}
+
 void engine_stopping(struct engine *e)
 {
     LIST_FOREACH (s, &e->streams) {
@@ -500,6 +519,7 @@ void engine_free(struct engine *e)
     engine_read_free(e);
     engine_frames_free(e);
     ordered_free(e);
+    reply_rescue_free(e);
     snapshot_send_free(e);
     restore_free(e);
     api_free(e);
@@ -510,6 +530,7 @@ void engine_free(struct engine *e)
         engine_accounts_close(CONTAINER_OF(n, struct js_account, node));
     }
     publish_pool_free(e);
+    writer_free(&e->ack_writer);
     deliver_ahead_free(e);
     map_free(&e->pulls);
     map_free(&e->waitings);

@@ -21,6 +21,8 @@ void engine_start(struct engine *e);
 void engine_leadership(struct engine *e, node_id leader, bool self);
 /* It may be the leader, which forgot this node's clients when the link went. */
 void engine_peer_up(struct engine *e);
+/* The link to a peer was lost: its clients may come here for their answers. */
+void engine_peer_lost(struct engine *e, node_id peer);
 /* After a reload: accounts may be new, and have other limits. */
 void engine_accounts_again(struct engine *e);
 /* A message of a client of a node without JetStream, for the engine (bystander.c). alone: nobody else

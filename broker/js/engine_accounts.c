@@ -124,9 +124,21 @@ static int64_t unlimited(int64_t bytes)
     return bytes <= 0 ? -1 : bytes;
 }
 
+void engine_accounts_storage_limits(struct engine *e)
+{
+    struct server_limits wanted = {-1, -1};
+    if (e->o.storage_limits != NULL) wanted = *e->o.storage_limits;
+    struct server_limits logged = state_server_limits(e->o.state);
+    if (wanted.memory_bytes == logged.memory_bytes && wanted.file_bytes == logged.file_bytes)
+        return;
+    entry_put_server_limits(propose_open(e->o.group, 64), &wanted);
+    propose_close(e->o.group, NULL);
+}
+
 /* What the configuration grants decides outcomes, so it goes through the log. */
 void engine_accounts_limits(struct engine *e)
 {
+    engine_accounts_storage_limits(e);
     LIST_FOREACH (n, &e->accounts) {
         struct account *a = CONTAINER_OF(n, struct js_account, node)->account;
         if (!a->jetstream) continue;
@@ -134,8 +146,8 @@ void engine_accounts_limits(struct engine *e)
             .account = text_of(a->name),
             .limits = {.max_memory = a->max_memory,
                        .max_storage = a->max_storage,
-                       .max_streams = a->max_streams,
-                       .max_consumers = a->max_consumers,
+                       .max_streams = unlimited(a->max_streams),
+                       .max_consumers = unlimited(a->max_consumers),
                        .max_ack_pending = narrower(a->max_ack_pending, e->o.limits.ack_pending),
                        .memory_max_stream_bytes = unlimited(a->memory_stream_bytes),
                        .storage_max_stream_bytes = unlimited(a->storage_stream_bytes),

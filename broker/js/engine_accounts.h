@@ -9,3 +9,6 @@ void engine_accounts_open_one(struct engine *e, struct account *a);
 void engine_accounts_close(struct js_account *ja);
 /* The leader proposes what the configuration grants. */
 void engine_accounts_limits(struct engine *e);
+/* On the leader: proposes the configured storage limits if the state has others. Apply refuses them
+ * below their feature level. */
+void engine_accounts_storage_limits(struct engine *e);

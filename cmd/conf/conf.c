@@ -302,10 +302,6 @@ int conf_finish(struct conf *c)
         problem(&l, "invalid domain name: may not contain ., *, > or spaces");
     if (c->log_bytes_max != 0 && c->log_file == NULL)
         conf_value_warn(&l, NULL, "logfile_size_limit has no effect: there is no log_file");
-    if (c->jetstream.max_storage > 0 || c->jetstream.max_memory > 0)
-        conf_value_warn(&l, NULL,
-                        "jetstream.max_file_store and max_memory_store hold nobody back: limit "
-                        "accounts, or set jetstream.disk_reserve");
     check_store_dir(&l, c->store_dir);
     check_store_dir(&l, c->jetstream.store_dir);
     conf_operator_check(&l);

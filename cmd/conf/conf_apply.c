@@ -81,6 +81,9 @@ void conf_apply_limits(const struct conf *c, struct broker_options *o)
     o->no_headers = c->no_header_support;
     o->tags = c->server_tags.at;
     o->tag_count = c->server_tags.count;
+    o->js_limited = true;
+    o->js_storage_limits = (struct server_limits){.memory_bytes = c->jetstream.max_memory,
+                                                  .file_bytes = c->jetstream.max_storage};
     /* Without a value it stays what it was at the start: a share of what is free. */
     if (c->jetstream.max_memory >= 0) o->js_max_memory = c->jetstream.max_memory;
     if (c->jetstream.max_storage >= 0) o->js_max_file = c->jetstream.max_storage;

@@ -10,8 +10,10 @@
 #include "store/base/err_exit.h"
 #include "store/state/digest.h"
 #include "store/state/level.h"
+#include "store/state/storage_limits.h"
 
 static void apply_level(struct apply *a, struct reader fields);
+static void apply_reply(struct apply *a, struct reader fields);
 
 static const struct apply_command {
     const char *name;
@@ -30,7 +32,7 @@ static const struct apply_command {
     [COMMAND_DELIVER]         = {"deliver",         apply_consumer_deliver},
     [COMMAND_ACK]             = {"ack",             apply_consumer_ack},
     [COMMAND_EXPIRE]          = {"expire",          apply_clock_expire},
-    [COMMAND_ACCOUNT_LIMITS]  = {"account limits",  apply_stream_account_limits},
+    [COMMAND_ACCOUNT_LIMITS]  = {"account limits",  storage_limits_apply_account},
     [COMMAND_COPY]            = {"copy",            apply_copy},
     [COMMAND_RESTORE]         = {"restore",         apply_restore},
     [COMMAND_PURGE_ON]        = {"purge on",        apply_stream_purge_on},
@@ -41,6 +43,8 @@ static const struct apply_command {
     [COMMAND_CONSUMER_RESET]  = {"consumer reset",  apply_consumer_reset},
     [COMMAND_LEVEL]           = {"level",           apply_level},
     [COMMAND_DELIVER_NEXT]    = {"deliver next",    apply_consumer_deliver_next},
+    [COMMAND_SERVER_LIMITS]   = {"server limits",   storage_limits_apply_server},
+    [COMMAND_REPLY]           = {"reply",           apply_reply},
     /* clang-format on */
 };
 
@@ -125,15 +129,6 @@ void apply_dirty_account(struct state *s, struct account *account)
     if (!list_linked(&account->dirty)) list_push_back(&s->dirty_accounts, &account->dirty);
 }
 
-void apply_counted(struct stream *s, uint64_t bytes_before, uint64_t bytes_after)
-{
-    struct account *account = s->apply->account;
-    if (!account->counted) return;
-    uint64_t *bytes =
-        s->config.storage == STORAGE_MEMORY ? &account->memory_bytes : &account->storage_bytes;
-    *bytes += bytes_after - bytes_before; /* modulo 2^64: also downwards */
-}
-
 /* ---- one command ---- */
 
 static void tell_removed(struct state *s, struct stream *stream)
@@ -166,6 +161,35 @@ static void apply_level(struct apply *a, struct reader fields)
     if (c.level > a->state->level) a->state->level = c.level;
 }
 
+/* report_replies has dealt with it, together with the command that it follows. */
+static void apply_reply(struct apply *a, struct reader fields)
+{
+    (void)a;
+    (void)fields;
+}
+
+/* Reports the result once for each COMMAND_REPLY that comes next in the batch. */
+static void report_replies(const struct apply *a, uint8_t type)
+{
+    struct state *s = a->state;
+    struct reader next = s->entry.commands;
+    while (reader_left(&next) > 0) {
+        uint32_t bytes = reader_u32(&next);
+        struct reader fields = reader_sub(&next, bytes);
+        if (reader_u8(&fields) != COMMAND_LEVELED || reader_u8(&fields) > s->level ||
+            reader_u8(&fields) != COMMAND_REPLY)
+            return;
+        struct state_reply reply = {.origin = s->entry.origin,
+                                    .incarnation = s->entry.incarnation,
+                                    .batch = s->entry.number,
+                                    .type = type,
+                                    .stream = state_stream_by_id(s, a->stream),
+                                    .result = &a->result};
+        if (entry_get_reply(fields, &reply.note) != 0) apply_undecodable(s, "a reply subject");
+        WATCH(s, reply, &reply);
+    }
+}
+
 void apply_command(struct state *s, struct slice payload, uint8_t type, struct reader fields)
 {
     struct apply a = {.state = s, .payload = payload, .result = {.detail = ""}};
@@ -183,4 +207,5 @@ void apply_command(struct state *s, struct slice payload, uint8_t type, struct r
         commands[type].run(&a, fields);
     }
     finish_command(&a, type);
+    if (type != COMMAND_REPLY) report_replies(&a, type);
 }

@@ -83,8 +83,8 @@ struct apply_entry {
     log_index index;        /* 0 between entries. */
     struct reader batches;  /* Those after the current batch. */
     struct reader commands; /* The rest of the current batch. */
-    node_id origin;         /* The current batch's node, with its incarnation. */
-    uint64_t incarnation;
+    node_id origin;         /* The current batch's node, with its incarnation and number. */
+    uint64_t incarnation, number;
     unsigned prefetched; /* Commands ahead whose rows were asked for. */
 };
 
@@ -99,6 +99,8 @@ struct state {
     uint64_t digest;
     uint32_t next_account, next_stream, next_consumer;
     uint32_t level; /* level.h */
+    struct server_limits limits;
+    uint64_t stored_bytes[2]; /* Of file and of memory streams; kept only while a limit is set. */
     struct map accounts;  /* by name */
     struct map streams;   /* by id */
     struct map consumers; /* by id */
@@ -174,7 +176,6 @@ void apply_stream_delete(struct apply *a, struct reader fields);
 void apply_stream_purge(struct apply *a, struct reader fields);
 void apply_stream_purge_on(struct apply *a, struct reader fields);
 void apply_stream_msg_delete(struct apply *a, struct reader fields);
-void apply_stream_account_limits(struct apply *a, struct reader fields);
 void apply_consumer_create(struct apply *a, struct reader fields);
 void apply_consumer_delete(struct apply *a, struct reader fields);
 void apply_consumer_pause(struct apply *a, struct reader fields);
@@ -201,8 +202,6 @@ apply_stream_make(struct state *state, struct text account, struct stream_config
 void apply_stream_drop(struct state *state, struct stream *s);
 /* Takes the config, and removes what it doesn't allow. */
 void apply_stream_change(struct stream *s, struct stream_config *config);
-/* Counts the account's bytes anew: when its limits came, and at start-up. */
-void apply_stream_recount(struct account *account);
 /* ---- apply_publish.c ---- */
 /* Removes what the stream's limits don't allow, at most max messages; how many. */
 uint64_t apply_publish_enforce(struct stream *s, uint64_t max);

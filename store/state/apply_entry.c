@@ -88,6 +88,7 @@ static void batch_begin(struct state *s)
     e->commands = commands;
     e->origin = node;
     e->incarnation = incarnation;
+    e->number = number;
     e->prefetched = 0;
     WATCH_ORIGIN(s, batch, node, incarnation, number);
     if (bytes == 0) WATCH_ORIGIN(s, batch_done);

@@ -19,6 +19,7 @@
 #include "store/state/apply.h"
 #include "store/state/header.h"
 #include "store/state/level.h"
+#include "store/state/storage_limits.h"
 
 #define ENFORCE_MAX                                                                                \
     64 /* messages that one publish removes at most; the rest goes with later commands */
@@ -148,6 +149,23 @@ static int check_account(struct apply *a, struct stream *s, uint64_t bytes)
     return apply_refuse(a, JS_ACCOUNT_RESOURCES_EXCEEDED);
 }
 
+/* Returns whether the stream is no larger after this message, or stays within its reservation. */
+static bool adds_nothing(struct stream *s, const struct command_publish *c, uint64_t bytes)
+{
+    const struct stream_config *config = &s->config;
+    uint64_t stored = store_stream_bytes(s->store);
+    struct store_subject row;
+    if (c->flags & PUBLISH_ROLLUP_ALL) return bytes <= stored;
+    if (config->max_bytes > 0 && stored + bytes > (uint64_t)config->max_bytes) return true;
+    int rc = store_subject_get(s->store, c->subject, &row);
+    apply_read(rc);
+    if (rc != 0) return false;
+    if (c->flags & PUBLISH_ROLLUP_SUBJECT) return row.count > 1 || bytes <= row.last_bytes;
+    return config->max_msgs_per_subject > 0 &&
+           row.count >= (uint64_t)config->max_msgs_per_subject &&
+           bytes <= bytes_replaced(s, c->subject);
+}
+
 int apply_publish_sizes(struct apply *a,
                         struct stream *s,
                         const struct command_publish *c,
@@ -162,6 +180,9 @@ int apply_publish_sizes(struct apply *a,
         return apply_refuse(a, JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
     ahead->stored += bytes;
     if ((checks & CHECK_ACCOUNT) && check_account(a, s, ahead->stored) != 0) return E_INVAL;
+    if ((checks & CHECK_ACCOUNT) && storage_limits_full(s, ahead->stored) &&
+        !adds_nothing(s, c, ahead->stored))
+        return apply_refuse(a, JS_INSUFFICIENT_RESOURCES);
     const char *limit = (checks & CHECK_DISCARD_NEW) ? refusing_limit(s, c, bytes, ahead) : NULL;
     /* A message that alone is too large would push out all others and then itself. */
     if ((checks & CHECK_LIMITS) && s->config.max_bytes > 0 && bytes > (uint64_t)s->config.max_bytes)

@@ -8,6 +8,7 @@
 #include "store/state/apply.h"
 #include "store/state/level.h"
 #include "store/state/rows.h"
+#include "store/state/storage_limits.h"
 #include "store/state/stream_rules.h"
 
 #define ENFORCE_MAX                                                                                \
@@ -32,38 +33,6 @@ check_overlap(struct apply *a, const struct account *account, const struct strea
                                 other->subject_count))
             return apply_refuse(a, JS_STREAM_SUBJECT_OVERLAP);
     }
-    return 0;
-}
-
-/* Bytes that streams of that storage have reserved by max_bytes, but for the one of this name; at
- * most INT64_MAX, which no limit allows more than. */
-static uint64_t reserved(const struct account *account, const struct stream_config *c)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < account->stream_count; i++) {
-        const struct stream_config *other = &account->streams[i]->config;
-        if (other->storage != c->storage || other->max_bytes <= 0) continue;
-        if (!text_equal(other->name, c->name)) bytes += (uint64_t)other->max_bytes;
-        if (bytes > INT64_MAX) bytes = INT64_MAX;
-    }
-    return bytes;
-}
-
-static int
-check_account(struct apply *a, const struct account *account, const struct stream_config *c)
-{
-    if (account == NULL) return 0;
-    const struct account_limits *l = &account->limits;
-    bool memory = c->storage == STORAGE_MEMORY;
-    int64_t one = memory ? l->memory_max_stream_bytes : l->storage_max_stream_bytes;
-    int64_t all = memory ? l->max_memory : l->max_storage;
-    if (l->max_bytes_required && c->max_bytes <= 0)
-        return apply_refuse(a, JS_STREAM_MAX_BYTES_REQUIRED);
-    if (one > 0 && c->max_bytes > one) return apply_refuse(a, JS_STREAM_MAX_STREAM_BYTES_EXCEEDED);
-    if (all >= 0 && c->max_bytes > 0 &&
-        reserved(account, c) + (uint64_t)c->max_bytes > (uint64_t)all)
-        return apply_refuse(a,
-                            memory ? JS_MEMORY_RESOURCES_EXCEEDED : JS_STORAGE_RESOURCES_EXCEEDED);
     return 0;
 }
 
@@ -174,7 +143,7 @@ int apply_stream_check(struct apply *a,
     const struct account *account = state_account(a->state, account_name);
     int rc = check_overlap(a, account, config);
     if (rc == 0) rc = check_origins(a, account, config);
-    if (rc == 0) rc = check_account(a, account, config);
+    if (rc == 0) rc = storage_limits_reserve(a, account, NULL, config);
     bool another =
         state_stream(a->state, account_name, config->name) == NULL; /* or a restore ends */
     if (rc == 0 && another && account != NULL && account->limits.max_streams >= 0 &&
@@ -258,7 +227,8 @@ static int check_update(struct apply *a, struct stream *s, struct stream_config 
     const struct account *account = s->apply->account;
     int rc = check_overlap(a, account, to);
     if (rc == 0) rc = check_origins(a, account, to);
-    if (rc == 0 && to->max_bytes != s->config.max_bytes) rc = check_account(a, account, to);
+    if (rc == 0 && to->max_bytes != s->config.max_bytes)
+        rc = storage_limits_reserve(a, account, &s->config, to);
     return rc == 0 ? check_consumers(a, s, to) : rc;
 }
 
@@ -482,31 +452,4 @@ void apply_stream_msg_delete(struct apply *a, struct reader fields)
     } else {
         (void)apply_fail(a, JS_SEQUENCE_NOT_FOUND, "%" PRIu64, c.seq);
     }
-}
-
-/* ---- accounts ---- */
-
-void apply_stream_recount(struct account *account)
-{
-    account->counted = account->limits.max_memory >= 0 || account->limits.max_storage >= 0;
-    account->memory_bytes = account->storage_bytes = 0;
-    for (size_t i = 0; i < account->stream_count; i++) {
-        struct stream *s = account->streams[i];
-        if (account->counted)
-            s->apply->checks |= CHECK_ACCOUNT;
-        else
-            s->apply->checks &= ~(uint32_t)CHECK_ACCOUNT;
-        apply_counted(s, 0, store_stream_bytes(s->store));
-    }
-}
-
-void apply_stream_account_limits(struct apply *a, struct reader fields)
-{
-    struct command_account_limits c;
-    if (entry_get_account_limits(fields, &c) != 0) apply_undecodable(a->state, "account limits");
-    struct account *account = state_account(a->state, c.account);
-    if (account == NULL) account = state_account_new(a->state, a->state->next_account++, c.account);
-    account->limits = c.limits;
-    apply_dirty_account(a->state, account);
-    apply_stream_recount(account);
 }

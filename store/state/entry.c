@@ -24,6 +24,8 @@
  *   atomic, run             stream, count, then so many whole publishes
  *   fire                    stream, count, per schedule seq, i64 due, i64 next, u8 move
  *   level                   level
+ *   server limits           i64 memory, i64 file
+ *   reply                   account, reply subject, about, answered
  *   leveled                 u8 level, then another command's u8 type and fields
  */
 /* clang-format on */
@@ -272,6 +274,24 @@ void entry_put_level(struct writer *w, const struct command_level *c)
 {
     size_t at = begin(w, COMMAND_LEVEL);
     writer_varint(w, c->level);
+    finish(w, at);
+}
+
+void entry_put_server_limits(struct writer *w, const struct server_limits *c)
+{
+    size_t at = begin(w, COMMAND_SERVER_LIMITS);
+    writer_i64(w, c->memory_bytes);
+    writer_i64(w, c->file_bytes);
+    finish(w, at);
+}
+
+void entry_put_reply(struct writer *w, const struct command_reply *c)
+{
+    size_t at = begin(w, COMMAND_REPLY);
+    writer_text16(w, c->account);
+    writer_text16(w, c->to);
+    writer_text16(w, c->about);
+    writer_varint(w, c->answered);
     finish(w, at);
 }
 
@@ -596,6 +616,22 @@ int entry_get_copy(struct reader r, struct command_copy *out)
 int entry_get_level(struct reader r, struct command_level *out)
 {
     *out = (struct command_level){.level = get_u32(&r)};
+    return finished(&r);
+}
+
+int entry_get_server_limits(struct reader r, struct server_limits *out)
+{
+    out->memory_bytes = reader_i64(&r);
+    out->file_bytes = reader_i64(&r);
+    return finished(&r);
+}
+
+int entry_get_reply(struct reader r, struct command_reply *out)
+{
+    out->account = reader_text16(&r);
+    out->to = reader_text16(&r);
+    out->about = reader_text16(&r);
+    out->answered = reader_varint(&r);
     return finished(&r);
 }
 

@@ -41,12 +41,14 @@ enum command_type {
     COMMAND_PURGE_ON,
     COMMAND_ATOMIC, /* publishes to one stream that are stored all, one behind the other, or none */
     COMMAND_CONSUMER_RESET,
-    COMMAND_FIRE,         /* leader: message schedules are due */
-    COMMAND_RUN,          /* publishes to one stream until one is refused */
-    COMMAND_LEVEL,        /* leader: every node speaks this feature level (level.h) */
-    COMMAND_LEVELED,      /* in front of another command's type: u8 level that it needs */
-    COMMAND_DELIVER_NEXT, /* a delivery that is made up to its number with what comes next, where
-                             messages that it names are gone */
+    COMMAND_FIRE,          /* leader: message schedules are due */
+    COMMAND_RUN,           /* publishes to one stream until one is refused */
+    COMMAND_LEVEL,         /* leader: every node speaks this feature level (level.h) */
+    COMMAND_LEVELED,       /* in front of another command's type: u8 level that it needs */
+    COMMAND_DELIVER_NEXT,  /* a delivery that is made up to its number with what comes next, where
+                              messages that it names are gone */
+    COMMAND_SERVER_LIMITS, /* Leader: max_memory_store and max_file_store. */
+    COMMAND_REPLY,         /* The reply subject of the command before it. It changes no state. */
     COMMAND_TYPES
 };
 
@@ -206,6 +208,16 @@ struct command_account_limits {
     struct account_limits limits;
 };
 
+/* The bytes that all streams together may hold; -1 for no limit. */
+struct server_limits {
+    int64_t memory_bytes, file_bytes;
+};
+struct command_reply {
+    struct text account, to;
+    struct text about; /* An API request's subject, or the end of a batch's PubAck; else empty. */
+    uint64_t answered; /* The origin has answered all requests of its batches up to this one. */
+};
+
 /* Writers append one whole command (length and type included). */
 void entry_put_publish(struct writer *w, const struct command_publish *c);
 size_t entry_publish_bytes(const struct command_publish *c); /* an upper bound */
@@ -234,6 +246,8 @@ void entry_put_copy(struct writer *w, const struct command_copy *c);
 void entry_put_level(struct writer *w, const struct command_level *c);
 void entry_put_restore(struct writer *w, const struct command_restore *c);
 void entry_put_account_limits(struct writer *w, const struct command_account_limits *c);
+void entry_put_server_limits(struct writer *w, const struct server_limits *c);
+void entry_put_reply(struct writer *w, const struct command_reply *c);
 
 /* The limits alone, as the account's row keeps them. */
 void entry_put_limits(struct writer *w, const struct account_limits *l);
@@ -268,5 +282,7 @@ NODISCARD int entry_get_copy(struct reader r, struct command_copy *out);
 NODISCARD int entry_get_level(struct reader r, struct command_level *out);
 NODISCARD int entry_get_restore(struct reader r, struct command_restore *out);
 NODISCARD int entry_get_account_limits(struct reader r, struct command_account_limits *out);
+NODISCARD int entry_get_server_limits(struct reader r, struct server_limits *out);
+NODISCARD int entry_get_reply(struct reader r, struct command_reply *out);
 /* Next of an encoded ascending list; *last starts at 0. 0 at the end. */
 stream_seq entry_next_seq(struct reader *list, stream_seq *last);

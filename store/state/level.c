@@ -13,10 +13,13 @@
  *   4  retention.h: given-up messages, mirrors and sources keep a message; a removed source keeps
  *      its position; copied messages follow the rules of published ones; a start beyond the end;
  *      filters that overlap in part; a moved push consumer; a fired message leaves a schedule on
- *      its target */
+ *      its target; storage_limits.h: limits of the whole cluster; reply subjects in the log
+ *      (COMMAND_REPLY) */
 #include "store/state/level.h"
 
 const struct level_build level_build = {
     .speaks = LEVEL_NEWEST,
-    .commands = {[COMMAND_DELIVER_NEXT] = LEVEL_DELIVER_NEXT},
+    .commands = {[COMMAND_SERVER_LIMITS] = LEVEL_STORAGE_LIMITS,
+                 [COMMAND_REPLY] = LEVEL_REPLY,
+                 [COMMAND_DELIVER_NEXT] = LEVEL_DELIVER_NEXT},
 };

@@ -32,6 +32,9 @@
 #define LEVEL_COPY 3
 #define LEVEL_ROLLUP 3
 #define LEVEL_SWEEP 3
+#define LEVEL_REPLY 4
+#define LEVEL_STORAGE_LIMITS 4
+#define LEVEL_BULK 4
 #define LEVEL_NEWEST 4
 
 struct level_build {

@@ -5,6 +5,7 @@
 /*
  *   g                            u32 next account, next stream, next consumer; i64 now; age_clock.c; u64 digest
  *   v                            u32 feature level; none: 1
+ *   m                            level 4: i64 max_memory_store, i64 max_file_store
  *   a u32 account                text16 name, 7 x i64 and u8 limits
  *   s u32 stream                 u32 account, i64 created, u64 age_from, u64 dedup head, text32 last msg id,
  *                                text32 config, per source u32 origin, u64 seq, i64 active, u8 restoring,
@@ -29,6 +30,7 @@
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
+#include "store/state/level.h"
 
 #define ROW_FORMAT 1
 
@@ -116,6 +118,15 @@ static void save_level(struct save *v)
     if (v->state->level == 1) return;
     writer_u32(begin(v), v->state->level);
     put(v, key_of('v'));
+}
+
+static void save_limits(struct save *v)
+{
+    if (v->state->level < LEVEL_STORAGE_LIMITS) return;
+    struct writer *w = begin(v);
+    writer_i64(w, v->state->limits.memory_bytes);
+    writer_i64(w, v->state->limits.file_bytes);
+    put(v, key_of('m'));
 }
 
 static void save_account(struct save *v, const struct account *a)
@@ -311,6 +322,7 @@ void rows_save(struct state *s)
     save_gone(&v);
     save_level(&v);
     save_globals(&v);
+    save_limits(&v);
     while ((n = list_pop_front(&s->dirty_accounts)) != NULL)
         save_account(&v, CONTAINER_OF(n, struct account, dirty));
     while ((n = list_pop_front(&s->dirty_origins)) != NULL)

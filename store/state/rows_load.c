@@ -9,6 +9,7 @@
 #include "store/base/logger.h"
 #include "store/state/level.h"
 #include "store/state/rows.h"
+#include "store/state/storage_limits.h"
 
 #define ROW_FORMAT 1
 
@@ -56,6 +57,14 @@ static int load_globals(struct state *s, struct text key, struct reader *r)
     s->now_ns = reader_i64(r);
     age_clock_load(&s->age, r);
     s->digest = reader_u64(r);
+    return 0;
+}
+
+static int load_limits(struct state *s, struct text key, struct reader *r)
+{
+    (void)key;
+    s->limits.memory_bytes = reader_i64(r);
+    s->limits.file_bytes = reader_i64(r);
     return 0;
 }
 
@@ -237,7 +246,7 @@ static int load_list(struct state *s, struct text key, struct reader *r)
 
 /* Each refers only to rows above it. */
 static const struct table tables[] = {
-    {"v", "level", 1, load_level},
+    {"v", "level", 1, load_level},          {"m", "storage limits", 1, load_limits},
     {"g", "counters", 1, load_globals},     {"a", "account", 5, load_account},
     {"o", "origin", 9, load_origin},        {"s", "stream", 5, load_stream},
     {"d", "message ids", 13, load_chunk},   {"x", "expiry", 21, load_expiry},
@@ -289,10 +298,8 @@ int rows_load(struct state *s)
     }
     if (load.rc == 0) load.rc = check_lists(s);
     if (load.rc != 0) return load.rc;
-    struct account *account;
     struct stream *stream;
-    for (size_t at = 0; (account = map_next(&s->accounts, &at)) != NULL;)
-        apply_stream_recount(account);
+    storage_limits_recount(s);
     for (size_t at = 0; (stream = map_next(&s->streams, &at)) != NULL;)
         if (may_be_due(stream)) apply_clock_due(stream, INT64_MIN);
     return 0;

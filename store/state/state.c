@@ -25,6 +25,7 @@ int state_open(const struct state_options *o, struct state **out)
     s->watcher = o->watcher;
     s->at = o->at;
     s->next_account = s->next_stream = s->next_consumer = s->level = 1;
+    s->limits = (struct server_limits){-1, -1};
     map_init(&s->accounts, 0, account_name);
     map_init(&s->streams, 0, NULL);
     map_init(&s->consumers, 0, NULL);
@@ -156,6 +157,7 @@ struct account *state_account_new(struct state *s, uint32_t id, struct text name
     a->id = id;
     a->name = (struct text){.at = copy, .bytes = name.bytes};
     a->limits = unlimited;
+    a->counted = s->limits.memory_bytes >= 0 || s->limits.file_bytes >= 0;
     map_put(&s->accounts, a);
     return a;
 }

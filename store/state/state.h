@@ -55,6 +55,16 @@ struct state_republish {
     stream_seq before; /* the subject's message before this one; 0: none */
 };
 
+/* The result of a request whose reply subject is in the log. */
+struct state_reply {
+    node_id origin;
+    uint64_t incarnation, batch;
+    struct command_reply note;
+    uint8_t type;          /* The request's enum command_type. */
+    struct stream *stream; /* The stream that it touched, or NULL. */
+    const struct apply_result *result;
+};
+
 /* All members are called on the loop, inside state_apply. */
 struct state_watcher {
     /* A batch of this origin was applied (or refused as a repeat: then never). result per command,
@@ -85,6 +95,7 @@ struct state_watcher {
                        uint64_t cseq,
                        uint32_t deliveries,
                        struct text reason);
+    void (*reply)(void *ctx, const struct state_reply *reply);
     void *ctx;
 };
 
@@ -147,6 +158,7 @@ struct state_account_counts {
 struct state_account_counts state_account_counts(struct state *s, struct text account);
 /* The logged limits of an account; all -1 when none were. */
 struct account_limits state_account_limits(const struct state *s, struct text account);
+struct server_limits state_server_limits(const struct state *s);
 /* When, as entries' time, the next message of any stream is due to expire by max_age, TTL;
  * INT64_MAX: never. Leader only asks. */
 int64_t state_expiry_due(struct state *s, uint32_t *stream);

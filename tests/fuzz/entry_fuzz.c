@@ -33,6 +33,8 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
         struct command_copy copy;
         struct command_restore restore;
         struct command_atomic atomic;
+        struct command_reply reply;
+        struct server_limits server;
     } c;
     if (type == COMMAND_PUBLISH && entry_get_publish(r, &c.publish) == 0) {
         entry_put_publish(w, &c.publish);
@@ -59,6 +61,10 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
         entry_put_restore(w, &c.restore);
     } else if (type == COMMAND_ATOMIC && entry_get_atomic(r, &c.atomic) == 0) {
         entry_put_atomic(w, &c.atomic);
+    } else if (type == COMMAND_REPLY && entry_get_reply(r, &c.reply) == 0) {
+        entry_put_reply(w, &c.reply);
+    } else if (type == COMMAND_SERVER_LIMITS && entry_get_server_limits(r, &c.server) == 0) {
+        entry_put_server_limits(w, &c.server);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/peer_messages.h"
+#include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/local_consumer.h"
 #include "broker/js/consumer/pull.h"
@@ -92,6 +93,7 @@ static const struct api_endpoint *api_find(struct text subject, struct text *tok
 void api_release(struct api_call *c)
 {
     list_remove(&c->node);
+    reply_note_end(c->engine, c->ticket);
     js_info_subjects_free(&c->keep.subjects);
     if (c->engine->started) engine_read_end(&c->read); /* else its account may be gone */
     arena_free(&c->json);
@@ -205,9 +207,47 @@ bool api_alone(struct api_call *c, uint64_t looks)
 
 void api_propose(struct api_call *c, void (*done)(struct api_call *, const struct apply_result *))
 {
+    /* Another node can't answer a request that takes several commands. */
+    bool whole = c->proposal.done == NULL && c->endpoint->handler != api_account_purge &&
+                 c->endpoint->handler != api_stream_restore;
     c->result = done;
     c->proposal.done = api_proposed;
     propose_close(c->engine->o.group, &c->proposal);
+    if (whole && reply_note_wanted(c->engine, c->ticket))
+        reply_note_propose(c->engine, c->reply_account, c->reply, c->subject);
+}
+
+bool api_answer_result(struct engine *e,
+                       struct text subject,
+                       const struct apply_result *r,
+                       struct writer *out)
+{
+    struct api_call c = {.engine = e};
+    struct api_answer a;
+    if (!subject_starts(subject, TEXT("$JS.API."))) return false;
+    c.endpoint = api_find(
+        (struct text){subject.at + API_HEAD_BYTES, subject.bytes - API_HEAD_BYTES}, c.tokens);
+    if (c.endpoint == NULL) return false;
+    void (*handler)(struct api_call *) = c.endpoint->handler;
+    api_begin(&c, &a);
+    if (r->error != JS_OK) {
+        api_error(&a.j, r->error, r->detail);
+    } else if (r->stream != NULL) {
+        js_info_stream_members(e, r->stream, &a.j, NULL);
+        if (r->created) json_out_bool(&a.j, "did_create", true);
+    } else if (handler == api_consumer_pause) {
+        js_info_pause(e, r->consumer->config.pause_until_ns, &a.j);
+    } else if (r->consumer != NULL) {
+        js_info_consumer_members(e, r->consumer, &a.j);
+        if (handler == api_consumer_reset) json_out_u64(&a.j, "reset_seq", r->seq);
+    } else {
+        json_out_bool(&a.j, "success", true);
+        if (handler == api_stream_purge) json_out_u64(&a.j, "purged", r->count);
+    }
+    json_out_object_end(&a.j);
+    writer_put(out, a.w.base, a.w.bytes);
+    writer_free(&a.w);
+    return true;
 }
 
 /* ---- a request ---- */
@@ -311,6 +351,7 @@ static struct api_call *api_new(struct js_account *ja, const struct message *m)
     c->engine = ja->engine;
     c->account = ja;
     c->reply_account = m->account;
+    c->ticket = reply_note_begin(ja->engine, m);
     c->subject = copied(&at, m->subject);
     c->reply = copied(&at, m->reply);
     c->body = copied(&at, m->body);

@@ -39,6 +39,7 @@ struct api_call {
     const struct api_endpoint *endpoint;
     struct js_read read;
     struct mono since;
+    uint16_t ticket; /* reply_note.h */
     struct proposal proposal;
     void (*result)(struct api_call *c, const struct apply_result *r);
     struct engine_ask ask;
@@ -99,3 +100,9 @@ void api_answer_local(struct js_account *ja,
                       struct text subject,
                       struct text body,
                       struct writer *out);
+/* Writes the answer to a request of another node from its subject and its command's result. Returns
+ * false for an unknown subject. */
+bool api_answer_result(struct engine *e,
+                       struct text subject,
+                       const struct apply_result *r,
+                       struct writer *out);

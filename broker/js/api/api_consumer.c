@@ -451,11 +451,8 @@ static const struct json_in_table consumer_pause_table =
 static void pause_answer(struct api_call *c, int64_t until)
 {
     struct api_answer a;
-    int64_t now = env_wall_ns(c->engine->o.env);
     api_begin(c, &a);
-    json_out_bool(&a.j, "paused", until > now);
-    json_out_time(&a.j, "pause_until", until > 0 ? until : INT64_MIN);
-    if (until > now) json_out_i64(&a.j, "pause_remaining", until - now);
+    js_info_pause(c->engine, until, &a.j);
     api_end(c, &a);
 }
 

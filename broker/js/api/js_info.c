@@ -379,3 +379,11 @@ void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, 
     js_info_consumer_members(e, c, j);
     json_out_object_end(j);
 }
+
+void js_info_pause(struct engine *e, int64_t until, struct json_out *j)
+{
+    int64_t now = env_wall_ns(e->o.env);
+    json_out_bool(j, "paused", until > now);
+    json_out_time(j, "pause_until", until > 0 ? until : INT64_MIN);
+    if (until > now) json_out_i64(j, "pause_remaining", until - now);
+}

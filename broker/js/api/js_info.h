@@ -37,3 +37,5 @@ void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, 
 void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j);
 /* Eight characters that stand for a server's name, and a zero. */
 void js_info_peer_id(const char *name, char *out);
+/* Writes the members of the answer to a pause request. */
+void js_info_pause(struct engine *e, int64_t until, struct json_out *j);

@@ -18,6 +18,8 @@ struct engine_options {
     uint64_t max_payload;
     bool lenient; /* members of a config that nobody knows are ignored, not refused */
     int64_t max_memory, max_file;
+    /* The configured max_memory_store and max_file_store, which a reload changes; NULL for none. */
+    const struct server_limits *storage_limits;
     struct engine_limits {
         int64_t ack_pending, request_batch, duplicates_ns; /* of consumers and streams; 0: none */
     } limits;

@@ -264,6 +264,7 @@ struct engine {
     bool ordered_changed;  /* ours; or a peer came up: it hasn't heard of them */
     struct list publish_pool;
     size_t publish_pool_count;
+    struct writer ack_writer; /* The PubAck that is being sent. */
     struct js_atomics atomics;
     uint64_t fast_bytes; /* of messages that fast batches haven't stored yet */
     struct list reads;   /* struct js_read gathered this turn */
@@ -283,6 +284,11 @@ struct engine {
     struct list snapshots, restores;
     uint64_t expiry_at_ns; /* what the timer stands for; 0: not started */
     bool expiring;
+    uint32_t in_flight[256]; /* Requests by a hash of their connection (reply_note.c). */
+    struct {
+        struct list origins, orphans;
+        size_t bytes;
+    } rescue; /* Answers to other nodes' requests (reply_rescue.c). */
     uint64_t stuck;
     uint64_t refs; /* ours, and one per proposal in flight: those may come back after engine_free */
 };

@@ -12,6 +12,7 @@
 #include "broker/js/codec/duration.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/js_json.h"
+#include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/pull.h"
@@ -25,6 +26,7 @@
 struct ack_reply {
     struct list_node node;
     struct account *account;
+    uint16_t ticket; /* reply_note.h */
     size_t bytes;
     char subject[];
 };
@@ -38,10 +40,11 @@ struct ack_batch {
 
 /* ---- answers ---- */
 
-static struct ack_reply *reply_new(const struct message *m)
+static struct ack_reply *reply_new(struct engine *e, const struct message *m)
 {
     struct ack_reply *r = check_alloc(sizeof *r + m->reply.bytes);
     r->account = m->account;
+    r->ticket = reply_note_begin(e, m);
     r->bytes = m->reply.bytes;
     memcpy(r->subject, m->reply.at, r->bytes);
     return r;
@@ -55,6 +58,7 @@ static void replies_end(struct engine *e, struct list *replies, bool confirmed)
         struct ack_reply *r = CONTAINER_OF(at, struct ack_reply, node);
         struct text to = {.at = r->subject, .bytes = r->bytes}, none = {0};
         if (e->started && confirmed) (void)engine_send(e, r->account, to, none, none, none);
+        reply_note_end(e, r->ticket);
         free(r);
     }
 }
@@ -103,7 +107,15 @@ static void ack_propose(struct js_consumer *jc,
     c.consumer = jc->consumer->id;
     entry_put_ack(propose_open(e->o.group, 64 + c.reason.bytes + 10 * (size_t)c.seq_count), &c,
                   seqs);
-    propose_close(e->o.group, ack_batch_new(e, replies, at_once ? jc : NULL));
+    struct proposal *waiting = ack_batch_new(e, replies, at_once ? jc : NULL);
+    propose_close(e->o.group, waiting);
+    if (waiting == NULL) return;
+    LIST_FOREACH (n, &CONTAINER_OF(waiting, struct ack_batch, proposal)->replies) {
+        const struct ack_reply *r = CONTAINER_OF(n, struct ack_reply, node);
+        if (reply_note_wanted(e, r->ticket))
+            reply_note_propose(e, r->account, (struct text){r->subject, r->bytes},
+                               (struct text){0});
+    }
 }
 
 static int seq_compare(const void *a, const void *b)
@@ -163,7 +175,7 @@ static void ack_gather(struct js_consumer *jc, stream_seq seq, const struct mess
         a->seqs = check_realloc(a->seqs, a->max * sizeof *a->seqs);
     }
     a->seqs[a->count++] = seq;
-    if (reply && m->reply.bytes != 0) list_push_back(&a->replies, &reply_new(m)->node);
+    if (reply && m->reply.bytes != 0) list_push_back(&a->replies, &reply_new(jc->engine, m)->node);
     if (list_linked(&jc->in_acks)) return;
     list_push_back(&jc->engine->dirty_acks, &jc->in_acks);
     engine_wake(jc->engine);
@@ -175,7 +187,7 @@ ack_one(struct js_consumer *jc, struct command_ack c, stream_seq seq, const stru
     struct list replies;
     list_init(&replies);
     c.seq_count = 1;
-    if (m != NULL && m->reply.bytes != 0) list_push_back(&replies, &reply_new(m)->node);
+    if (m != NULL && m->reply.bytes != 0) list_push_back(&replies, &reply_new(jc->engine, m)->node);
     ack_propose(jc, &c, &seq, &replies);
 }
 

@@ -289,7 +289,7 @@ static void atomic_commit(struct atomic *b, const struct message *m, bool marker
     c.members = reader_of(b->members.base, b->members.bytes);
     struct proposal *answer = atomic_await(b, m);
     entry_put_atomic(propose_open(group, ENTRY_ATOMIC_HEAD_BYTES + b->members.bytes), &c);
-    propose_close(group, answer);
+    publish_close(js->engine, answer);
     atomic_free(b);
     publish_pressure(js->engine);
 }

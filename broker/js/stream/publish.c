@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "broker/js/codec/duration.h"
+#include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
@@ -33,6 +34,7 @@ struct publish {
     struct account *account;
     struct trace *trace; /* hears what came of it */
     struct text tail; /* of the PubAck behind the sequence, owned; at NULL: nothing special */
+    uint16_t ticket;  /* reply_note.h */
     size_t reply_bytes;
     char reply[];
 };
@@ -51,6 +53,7 @@ static struct publish *publish_new(struct js_stream *js, const struct message *m
     p->stream = engine_stream_ref(js);
     p->account = m->account;
     p->trace = trace_ref(m->trace);
+    p->ticket = reply_note_begin(e, m);
     p->reply_bytes = m->reply.bytes;
     if (m->reply.bytes != 0) memcpy(p->reply, m->reply.at, m->reply.bytes);
     engine_hold(e);
@@ -63,6 +66,7 @@ static void publish_free(struct publish *p)
     free((void *)(uintptr_t)p->tail.at);
     p->tail = (struct text){0};
     trace_release(p->trace);
+    reply_note_end(e, p->ticket);
     engine_stream_release(p->stream);
     if (e->started && p->reply_bytes <= PUBLISH_REPLY_BYTES &&
         e->publish_pool_count < PUBLISH_POOL_MAX) {
@@ -93,6 +97,18 @@ static void publish_answer(struct engine *e,
     (void)engine_send(e, a, to, (struct text){0}, header, body);
 }
 
+static void
+publish_error_write(const struct js_stream *js, int code, const char *detail, struct writer *w)
+{
+    struct json_out j;
+    json_out_init(&j, w, false);
+    json_out_object(&j, NULL);
+    api_error(&j, code, detail);
+    json_out_string(&j, "stream", js->name);
+    json_out_u64(&j, "seq", 0);
+    json_out_object_end(&j);
+}
+
 void publish_error(struct js_stream *js,
                    struct account *a,
                    struct text to,
@@ -101,58 +117,42 @@ void publish_error(struct js_stream *js,
 {
     if (to.bytes == 0 || (js->stream != NULL && js->stream->config.no_ack)) return;
     struct writer w;
-    struct json_out j;
     writer_init(&w, 256);
-    json_out_init(&j, &w, false);
-    json_out_object(&j, NULL);
-    api_error(&j, code, detail);
-    json_out_string(&j, "stream", js->name);
-    json_out_u64(&j, "seq", 0);
-    json_out_object_end(&j);
-    struct text body = writer_all(&w);
-    publish_answer(js->engine, a, to, (struct text){0}, body);
+    publish_error_write(js, code, detail, &w);
+    publish_answer(js->engine, a, to, (struct text){0}, writer_all(&w));
     writer_free(&w);
 }
 
+void publish_result(const struct js_stream *js,
+                    const struct apply_result *r,
+                    struct text tail,
+                    struct writer *w)
+{
+    char seq[24];
+    if (r->error != JS_OK) {
+        publish_error_write(js, r->error, r->detail, w);
+        return;
+    }
+    writer_put(w, js->ack_head.at, js->ack_head.bytes);
+    writer_put(w, seq, duration_put_u64(seq, r->seq));
+    if (tail.bytes == 0 && r->val.bytes != 0) {
+        writer_put(w, ",\"val\":\"", 8);
+        writer_put(w, r->val.at, r->val.bytes);
+        tail = TEXT("\"}");
+    } else if (tail.bytes == 0) {
+        tail = r->duplicate ? TEXT(",\"duplicate\": true}") : TEXT("}");
+    }
+    writer_put(w, tail.at, tail.bytes);
+}
+
+/* The engine's writer is reused, so that a PubAck allocates nothing. */
 static void publish_ack(struct publish *p, const struct apply_result *r)
 {
-    static const char duplicate[] = ",\"duplicate\": true}";
-    const struct text *head = &p->stream->ack_head;
+    struct engine *e = p->stream->engine;
     struct text to = {.at = p->reply, .bytes = p->reply_bytes};
-    char body[2 * 6 * LIMIT_NAME_BYTES + 256]; /* the stream's name and the domain, escaped */
-    size_t n = head->bytes;
-    CHECK(n + 64 < sizeof body);
-    memcpy(body, head->at, n);
-    n += duration_put_u64(body + n, r->seq);
-    if (r->duplicate) {
-        memcpy(body + n, duplicate, sizeof duplicate - 1);
-        n += sizeof duplicate - 1;
-    } else {
-        body[n++] = '}';
-    }
-    publish_answer(p->stream->engine, p->account, to, (struct text){0}, (struct text){body, n});
-}
-
-/* With more behind the sequence, which may be long: a batch's tail, or a counter's total,
- * {"stream":"S","seq":9,"val":"12"}. */
-static void publish_ack_more(struct publish *p, const struct apply_result *r)
-{
-    struct writer w;
-    char seq[24];
-    writer_init(&w, 256);
-    writer_put(&w, p->stream->ack_head.at, p->stream->ack_head.bytes);
-    writer_put(&w, seq, duration_put_u64(seq, r->seq));
-    if (p->tail.at != NULL) {
-        writer_put(&w, p->tail.at, p->tail.bytes);
-    } else {
-        writer_put(&w, ",\"val\":\"", 8);
-        writer_put(&w, r->val.at, r->val.bytes);
-        writer_put(&w, "\"}", 2);
-    }
-    struct text to = {.at = p->reply, .bytes = p->reply_bytes};
-    struct text body = writer_all(&w);
-    publish_answer(p->stream->engine, p->account, to, (struct text){0}, body);
-    writer_free(&w);
+    e->ack_writer.bytes = 0;
+    publish_result(p->stream, r, p->tail, &e->ack_writer);
+    publish_answer(e, p->account, to, (struct text){0}, writer_all(&e->ack_writer));
 }
 
 static void publish_traced(struct publish *p, const struct apply_result *r)
@@ -187,9 +187,7 @@ static void publish_done(struct proposal *proposal, const void *result)
     struct text to = {.at = p->reply, .bytes = p->reply_bytes};
     if (p->trace != NULL) publish_traced(p, r);
     if (e->started && to.bytes != 0) {
-        if (r->error == JS_OK && (r->val.bytes != 0 || p->tail.at != NULL)) {
-            publish_ack_more(p, r);
-        } else if (r->error == JS_OK) {
+        if (r->error == JS_OK) {
             publish_ack(p, r);
         } else if (r->error == JS_STREAM_NOT_FOUND) {
             if (!publish_again(p, r->unstored))
@@ -326,6 +324,15 @@ struct proposal *publish_await(struct js_stream *js, const struct message *m, st
     return &p->proposal;
 }
 
+void publish_close(struct engine *e, struct proposal *answer)
+{
+    propose_close(e->o.group, answer);
+    if (answer == NULL) return;
+    const struct publish *p = CONTAINER_OF(answer, struct publish, proposal);
+    if (p->reply_bytes != 0 && reply_note_wanted(e, p->ticket))
+        reply_note_propose(e, p->account, (struct text){p->reply, p->reply_bytes}, p->tail);
+}
+
 static void
 publish_propose(struct js_stream *js, const struct message *m, const struct publish_headers *h)
 {
@@ -334,7 +341,7 @@ publish_propose(struct js_stream *js, const struct message *m, const struct publ
     struct command_publish c = publish_command(js, m, h, &scratch);
     struct proposal *answer = publish_await(js, m, (struct text){0});
     entry_put_publish(propose_open(group, entry_publish_bytes(&c)), &c);
-    propose_close(group, answer);
+    publish_close(js->engine, answer);
     if (scratch.base != NULL) writer_free(&scratch);
 }
 

@@ -29,3 +29,10 @@ struct command_publish publish_command(const struct js_stream *js,
 struct proposal *publish_await(struct js_stream *js, const struct message *m, struct text tail);
 /* Messages are refused from now on, since the disks are full; or taken again (publish.c). */
 void publish_disk_full(struct engine *e, bool full);
+/* Closes the open command as propose_close does; `answer` is from publish_await. */
+void publish_close(struct engine *e, struct proposal *answer);
+/* Writes the PubAck or the error for a result; tail is as in publish_await. */
+void publish_result(const struct js_stream *js,
+                    const struct apply_result *r,
+                    struct text tail,
+                    struct writer *w);

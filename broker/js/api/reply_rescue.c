@@ -1,0 +1,180 @@
+/* reply_rescue.c - see reply_rescue.h. */
+#include "broker/js/api/reply_rescue.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/js/api/api.h"
+#include "broker/js/stream/publish.h"
+
+#define KEEP_NS (3 * NS_PER_S)    /* A node that is still connected has answered by then. */
+#define ORPHAN_NS (10 * NS_PER_S) /* Twice the timeout of the client libraries. */
+#define KEPT_BYTES_MAX MIB(4)
+
+/* The kept answers of one node's incarnation, oldest first. */
+struct origin_answers {
+    struct list_node node;
+    node_id id;
+    uint64_t incarnation;
+    struct list answers;
+};
+
+struct kept_answer {
+    struct list_node node; /* In its origin's list, or among the orphans. */
+    struct engine *engine;
+    uint64_t batch;
+    uint64_t until_ns;
+    bool orphan;
+    struct router_watch watch; /* Has the account and the inbox. */
+    struct text body;
+    char bytes[];
+};
+
+static size_t answer_bytes(const struct kept_answer *k)
+{
+    return sizeof *k + k->watch.subject.bytes + k->body.bytes;
+}
+
+static void answer_free(struct kept_answer *k)
+{
+    if (k->orphan) router_unwatch(k->engine->o.router, &k->watch);
+    k->engine->rescue.bytes -= answer_bytes(k);
+    list_remove(&k->node);
+    free(k);
+}
+
+/* Sends the answer if its client is connected here. Each node serves only its own clients. */
+static void orphan_try(struct router_watch *w)
+{
+    struct kept_answer *k = CONTAINER_OF(w, struct kept_answer, watch);
+    struct engine *e = k->engine;
+    struct router_node nodes[JS_NODES_MAX];
+    size_t count =
+        router_interest(e->o.router, w->account, w->subject, (struct text){0}, nodes, JS_NODES_MAX);
+    for (size_t i = 0; i < count && i < JS_NODES_MAX; i++) {
+        if (nodes[i].node != e->o.self) continue;
+        struct message m = {
+            .account = w->account, .subject = w->subject, .body = k->body, .answer = true};
+        router_publish_local(e->o.router, &m, true, NULL, 0);
+        answer_free(k);
+        return;
+    }
+}
+
+static void orphan_begin(struct kept_answer *k)
+{
+    struct engine *e = k->engine;
+    list_remove(&k->node);
+    list_push_back(&e->rescue.orphans, &k->node);
+    k->orphan = true;
+    k->until_ns = env_mono(e->o.env).ns + ORPHAN_NS;
+    k->watch.changed = orphan_try;
+    router_watch(e->o.router, &k->watch);
+    orphan_try(&k->watch);
+}
+
+/* Drops the first answers of a list: those that are too old, or of batches up to `batch`. */
+static void drop_front(struct list *answers, uint64_t now_ns, uint64_t batch)
+{
+    LIST_FOREACH_SAFE (n, next, answers) {
+        struct kept_answer *k = CONTAINER_OF(n, struct kept_answer, node);
+        if (k->until_ns > now_ns && k->batch > batch) return;
+        answer_free(k);
+    }
+}
+
+static struct origin_answers *origin_of(struct engine *e, node_id id, uint64_t incarnation)
+{
+    LIST_FOREACH (n, &e->rescue.origins) {
+        struct origin_answers *o = CONTAINER_OF(n, struct origin_answers, node);
+        if (o->id == id && o->incarnation == incarnation) return o;
+    }
+    struct origin_answers *o = check_alloc(sizeof *o);
+    o->id = id;
+    o->incarnation = incarnation;
+    list_init(&o->answers);
+    list_push_back(&e->rescue.origins, &o->node);
+    return o;
+}
+
+/* Writes the answer that the request's own node sends. Returns false if it sends none yet. */
+static bool answer_write(struct engine *e, const struct state_reply *reply, struct writer *w)
+{
+    const struct apply_result *r = reply->result;
+    if (r->rest.from != 0) return false;
+    if (reply->type == COMMAND_ACK) return r->error == JS_OK;
+    if (reply->type != COMMAND_PUBLISH && reply->type != COMMAND_ATOMIC)
+        return api_answer_result(e, reply->note.about, r, w);
+    if (reply->stream == NULL) return false;
+    publish_result(reply->stream->engine, r, reply->note.about, w);
+    return true;
+}
+
+static struct kept_answer *
+answer_new(struct engine *e, struct account *a, const struct state_reply *reply, struct text body)
+{
+    struct text to = reply->note.to;
+    struct kept_answer *k = check_alloc(sizeof *k + to.bytes + body.bytes);
+    memcpy(k->bytes, to.at, to.bytes);
+    if (body.bytes != 0) memcpy(k->bytes + to.bytes, body.at, body.bytes);
+    k->engine = e;
+    k->batch = reply->batch;
+    k->until_ns = env_mono(e->o.env).ns + KEEP_NS;
+    k->watch = (struct router_watch){.account = a, .subject = {k->bytes, to.bytes}};
+    k->body = (struct text){k->bytes + to.bytes, body.bytes};
+    e->rescue.bytes += answer_bytes(k);
+    return k;
+}
+
+void reply_rescue_keep(struct engine *e, const struct state_reply *reply)
+{
+    if (e->o.cluster == NULL || reply->origin == e->o.self) return;
+    /* A node that replays its log or catches up meets requests that timed out long ago. */
+    if (env_wall_ns(e->o.env) - state_now(e->o.state).ns > (int64_t)ORPHAN_NS) return;
+    struct origin_answers *o = origin_of(e, reply->origin, reply->incarnation);
+    drop_front(&o->answers, 0, reply->note.answered);
+    struct account *a = accounts_get(e->o.accounts, reply->note.account);
+    if (a == NULL || reply->note.to.bytes == 0 || e->rescue.bytes > KEPT_BYTES_MAX) return;
+    struct writer w;
+    writer_init(&w, 128);
+    if (answer_write(e, reply, &w)) {
+        struct kept_answer *k = answer_new(e, a, reply, writer_all(&w));
+        list_push_back(&o->answers, &k->node);
+        const struct cluster_peer *p = cluster_peer(e->o.cluster, reply->origin);
+        if (p == NULL || !p->up) orphan_begin(k);
+    }
+    writer_free(&w);
+}
+
+void reply_rescue_peer_lost(struct engine *e, node_id node)
+{
+    LIST_FOREACH (n, &e->rescue.origins) {
+        struct origin_answers *o = CONTAINER_OF(n, struct origin_answers, node);
+        if (o->id != node) continue;
+        LIST_FOREACH_SAFE (at, next, &o->answers) {
+            orphan_begin(CONTAINER_OF(at, struct kept_answer, node));
+        }
+    }
+}
+
+static void drop_until(struct engine *e, uint64_t now_ns)
+{
+    drop_front(&e->rescue.orphans, now_ns, 0);
+    LIST_FOREACH_SAFE (n, next, &e->rescue.origins) {
+        struct origin_answers *o = CONTAINER_OF(n, struct origin_answers, node);
+        drop_front(&o->answers, now_ns, 0);
+        if (!list_empty(&o->answers)) continue;
+        list_remove(n);
+        free(o);
+    }
+}
+
+void reply_rescue_tick(struct engine *e)
+{
+    drop_until(e, env_mono(e->o.env).ns);
+}
+
+void reply_rescue_free(struct engine *e)
+{
+    drop_until(e, UINT64_MAX);
+}
