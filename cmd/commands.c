@@ -19,9 +19,16 @@ static int refuse(const struct flags *f, const char *why)
     return EXIT_USAGE;
 }
 
+static bool is_word(const char *word, const char *name)
+{
+    return word != NULL && strcmp(word, name) == 0;
+}
+
 /* Runs the server, or with -t only checks its settings. */
 static int serve(const struct flags *f, struct ocis *ocis)
 {
+    if (f->watch_config && (f->config == NULL || ocis != NULL))
+        return refuse(f, "--watch_config needs -c, and does not apply to `server`");
     return f->action == FLAGS_TEST ? settings_test(f, ocis) : program_run(f, ocis);
 }
 
@@ -30,30 +37,58 @@ static int ask_health(const struct flags *f, struct ocis *ocis)
     return ocis_health(ocis) == 0 ? 0 : refuse(f, ocis->error);
 }
 
-/* Reads ocis' settings for `then`. They come from the environment, so a word after the command is
- * a mistake. */
 static int with_ocis(const struct flags *f, int (*then)(const struct flags *f, struct ocis *ocis))
 {
     static struct ocis ocis;
-    const char *word = f->command_argc > 1 ? f->command_argv[1] : NULL;
-    if (word == NULL) return ocis_read(&ocis) == 0 ? then(f, &ocis) : refuse(f, ocis.error);
-    if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
+    return ocis_settings_read(&ocis) == 0 ? then(f, &ocis) : refuse(f, ocis.error);
+}
+
+/* Answers a word after `server` or `health`, whose settings come from the environment. */
+static int take_no_options(const struct flags *f, const char *usage)
+{
+    const char *word = f->command_argv[f->command_argc - 1];
+    if (is_word(word, "-h") || is_word(word, "--help")) {
         printf("usage: %s %s   (settings: environment variables, see deploy/docs/ocis.md)\n",
-               f->program, f->command);
+               f->program, usage);
         return 0;
     }
-    fprintf(stderr, "%s: %s takes no options: \"%s\"\n", f->program, f->command, word);
+    fprintf(stderr, "%s: %s takes no options: \"%s\"\n", f->program, f->command,
+            f->command_argv[1]);
     return EXIT_USAGE;
 }
 
 static int run_server(const struct flags *f)
 {
-    return with_ocis(f, serve);
+    const char *word = f->command_argc == 2 ? f->command_argv[1] : NULL;
+    if (is_word(word, "-t")) return with_ocis(f, settings_test);
+    if (is_word(word, "config")) return with_ocis(f, settings_show);
+    return f->command_argc == 1 ? with_ocis(f, serve) : take_no_options(f, "server [-t]");
 }
 
 static int run_health(const struct flags *f)
 {
-    return with_ocis(f, ask_health);
+    return f->command_argc == 1 ? with_ocis(f, ask_health) : take_no_options(f, "health");
+}
+
+static int run_config(const struct flags *before)
+{
+    struct flags f = *before;
+    int rc = flags_parse_rest(&f);
+    bool server = is_word(f.command, "server");
+    if (rc == 0 && server) rc = flags_parse_rest(&f);
+    if (rc != 0) return refuse(&f, f.error);
+    if (f.action == FLAGS_HELP) {
+        printf("usage: %s config [options]   Show the settings that these options give\n"
+               "       %s config server      Show those of `server`\n"
+               "Each line has a value and its origin; secrets are hidden. Nothing is started.\n",
+               f.program, f.program);
+        return 0;
+    }
+    if (f.command != NULL || (f.action != FLAGS_RUN && f.action != FLAGS_TEST))
+        return refuse(&f, "config takes the options of a start, or the word `server`");
+    bool bare = f.config == NULL && f.setting_count == 0;
+    if (server || (bare && ocis_settings_in_environment())) return with_ocis(&f, settings_show);
+    return settings_show(&f, NULL);
 }
 
 static int run_version(const struct flags *f)
@@ -72,6 +107,7 @@ static const struct command {
     /* clang-format off */
     {"server",  NULL,         run_server,  "Run in place of the nats service of ocis or OpenCloud, with its settings"},
     {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
+    {"config",  NULL,         run_config,  "Show the effective settings and the origin of each"},
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
     {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
     {"version", NULL,         run_version, "Show the version and the commit"},

@@ -14,6 +14,7 @@ enum flag_kind {
     FLAG_CONFIG, /* -c */
     FLAG_SIGNAL, /* -sl */
     FLAG_TLS,    /* --tls */
+    FLAG_WATCH,  /* --watch_config */
 };
 
 struct flag {
@@ -35,6 +36,7 @@ static const struct flag flag_rows[] = {
     {NULL,                "m|http_port",             FLAG_VALUE,  "http_port",                        FLAGS_RUN,      "<port>",  "Use port for HTTP monitoring"},
     {NULL,                "ms|https_port",           FLAG_VALUE,  "https_port",                       FLAGS_RUN,      "<port>",  "Use port for HTTPS monitoring"},
     {NULL,                "c|config",                FLAG_CONFIG, NULL,                               FLAGS_RUN,      "<file>",  "Configuration file"},
+    {NULL,                "watch_config",            FLAG_WATCH,  NULL,                               FLAGS_RUN,      NULL,      "Reload when the configuration file or a file that it includes changes"},
     {NULL,                "t",                       FLAG_ACTION, NULL,                               FLAGS_TEST,     NULL,      "Test the configuration and exit"},
     {NULL,                "sl|signal",               FLAG_SIGNAL, NULL,                               FLAGS_SIGNAL,   "<signal>[=<pid>]", "Send a signal to a running server: ldm, stop, quit, term, reopen, reload"},
     {NULL,                "client_advertise",        FLAG_VALUE,  "client_advertise",                 FLAGS_RUN,      "<host:port>", "Address that clients are told"},
@@ -122,12 +124,15 @@ add_setting(struct flags *f, const struct flag *flag, const char *value, const c
     return 0;
 }
 
+static bool needs_value(const struct flag *flag)
+{
+    return flag->kind == FLAG_VALUE || flag->kind == FLAG_CONFIG || flag->kind == FLAG_SIGNAL;
+}
+
 static int take(struct flags *f, const struct flag *flag, const char *value, const char *origin)
 {
     const char *on = "true";
-    bool is_switch =
-        flag->kind == FLAG_SWITCH || flag->kind == FLAG_ACTION || flag->kind == FLAG_TLS;
-    if (is_switch && value != NULL) {
+    if (!needs_value(flag) && value != NULL) {
         on = switch_text(value);
         if (on == NULL) {
             snprintf(f->error, sizeof f->error, "invalid boolean value \"%s\" for %s", value,
@@ -150,6 +155,9 @@ static int take(struct flags *f, const struct flag *flag, const char *value, con
         f->signal = value;
         f->action = FLAGS_SIGNAL;
         return 0;
+    case FLAG_WATCH:
+        f->watch_config = strcmp(on, "true") == 0;
+        return 0;
     case FLAG_TLS:
         f->tls = strcmp(on, "true") == 0;
         return 0;
@@ -166,20 +174,17 @@ static int parse_flag(struct flags *f, int argc, char **argv, int *at)
     const char *value = name[bytes] == '=' ? name + bytes + 1 : NULL;
     const struct flag *flag = find(name, bytes);
     if (flag == NULL) return fail(f, "flag provided but not defined", name, bytes);
-    bool needs_value =
-        flag->kind == FLAG_VALUE || flag->kind == FLAG_CONFIG || flag->kind == FLAG_SIGNAL;
-    if (needs_value && value == NULL) {
+    if (needs_value(flag) && value == NULL) {
         if (*at + 1 >= argc) return fail(f, "flag needs an argument", name, bytes);
         value = argv[++*at];
     }
     return take(f, flag, value, origin);
 }
 
-int flags_parse(int argc, char **argv, struct flags *f)
+/* Parses from argv[1] up to the first word that is no flag. */
+static int parse_words(struct flags *f, int argc, char **argv)
 {
-    const char *slash = strrchr(argv[0], '/');
-    *f = (struct flags){
-        .program = slash == NULL ? argv[0] : slash + 1, .argv = argv, .action = FLAGS_RUN};
+    f->command = NULL;
     for (int at = 1; at < argc; at++) {
         const char *word = argv[at];
         if (word[0] == '-' && word[1] != 0 && strcmp(word, "--") != 0) {
@@ -196,6 +201,19 @@ int flags_parse(int argc, char **argv, struct flags *f)
         }
     }
     return 0;
+}
+
+int flags_parse(int argc, char **argv, struct flags *f)
+{
+    const char *slash = strrchr(argv[0], '/');
+    *f = (struct flags){
+        .program = slash == NULL ? argv[0] : slash + 1, .argv = argv, .action = FLAGS_RUN};
+    return parse_words(f, argc, argv);
+}
+
+int flags_parse_rest(struct flags *f)
+{
+    return parse_words(f, f->command_argc, f->command_argv);
 }
 
 int flags_apply(const struct flags *f, struct conf *c)

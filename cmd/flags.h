@@ -1,6 +1,5 @@
 /* flags.h - the command line: a table of flags, which also makes the usage text. Single and double
- * dash are the same; a value is the next argument or follows '='; booleans take only =false.
- * Source: protocol reference, section 14.1. */
+ * dash are the same; a value is the next argument or follows '='; booleans take only =false. */
 #pragma once
 
 #include <stdbool.h>
@@ -29,6 +28,7 @@ struct flags {
     const char *config; /* NULL: none */
     const char *signal; /* cmd[=pid] */
     bool tls;
+    bool watch_config;
     const char *command; /* the first word that is no flag (commands.c); NULL: none */
     int command_argc; /* from the word on */
     char **command_argv;
@@ -42,6 +42,8 @@ struct flags {
 
 /* argv must outlive f. E_INVAL with f->error; the caller prints it and the usage. */
 NODISCARD int flags_parse(int argc, char **argv, struct flags *f);
+/* Continues with the words after f->command; f->command becomes the next word that is no flag. */
+NODISCARD int flags_parse_rest(struct flags *f);
 /* Puts the values over what the config has. As conf_set. */
 NODISCARD int flags_apply(const struct flags *f, struct conf *c);
 void flags_usage(FILE *to, const char *program);

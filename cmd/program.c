@@ -16,6 +16,7 @@
 
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
+#include "cmd/config_watch.h"
 #include "cmd/flags.h"
 #include "cmd/node/node.h"
 #include "cmd/ocis.h"
@@ -37,6 +38,7 @@ struct program {
     struct net *net;
     struct node *node;
     struct signals *signals;
+    struct config_watch *watch; /* NULL without --watch_config */
     char ports_file[4096];
     bool lame_duck;
     bool ready, stopping;
@@ -67,7 +69,7 @@ static void say_start(const struct program *p)
     if (!b->jetstream) return;
     LOG(INF, "Starting JetStream");
     if (p->conf->jetstream.store_dir == NULL && p->conf->store_dir == NULL)
-        LOG(WRN, "Temporary storage directory used, data could be lost on system reboot");
+        LOG_NATS(WRN, "Temporary storage directory used, data could be lost on system reboot");
     LOG(INF, "  Store Directory: \"%s/jetstream\"", p->options.store_dir);
 }
 
@@ -86,11 +88,11 @@ static void write_run_files(struct program *p)
         {"leafnodes", "nats", o->leafnodes.host, broker_leafnode_port(b)},
     };
     if (c->pid_file != NULL && run_files_write_pid(c->pid_file) != 0)
-        LOG(ERR, "Could not write pidfile: %s", c->pid_file);
+        LOG_CODE(ERR, LOG_FILE_FAILED, "Could not write pidfile: %s; check its folder and permissions", c->pid_file);
     if (c->ports_file_dir == NULL) return;
     int rc = run_files_write_ports(c->ports_file_dir, p->flags->argv[0], ports, ARRAY_COUNT(ports),
                                    p->ports_file, sizeof p->ports_file);
-    if (rc != 0) LOG(ERR, "Could not write ports file in %s: %s", c->ports_file_dir, err_text(rc));
+    if (rc != 0) LOG_CODE(ERR, LOG_FILE_FAILED, "Could not write ports file in %s: %s; check the folder and its permissions", c->ports_file_dir, err_text(rc));
 }
 
 /* Clients are accepted: now the real ports are known. From inside node_open the node isn't ours
@@ -245,12 +247,12 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     if (rc != 0) {
         snprintf(why, why_bytes, "%s", now->error);
         for (char *rest = now->error, *line; (line = strsep(&rest, "\n")) != NULL;)
-            LOG(ERR, "Failed to reload server configuration: %s", line);
+            LOG_NATS(ERR, "Failed to reload server configuration: %s", line);
         settings_free(now);
         return rc;
     }
     conf_apply_logger(now, false, &lo);
-    if (logger_open(&lo) != 0) LOG(ERR, "log file %s can't be opened", lo.file);
+    if (logger_open(&lo) != 0) LOG_CODE(ERR, LOG_FILE_FAILED, "log file %s can't be opened; logging continues at the old place. Check its permissions and reload", lo.file);
     conf_apply_users(now, &p->applied, b);
     conf_apply_limits(now, b);
     conf_apply_metadata(now, &p->applied, b);
@@ -281,6 +283,12 @@ static struct signals *watch_signals(struct program *p)
                                  .ctx = p};
     if (p->ocis != NULL) so.stop = so.terminate = so.reload = so.quit = on_stop_later;
     return signals_new(&so);
+}
+
+static struct config_watch *watch_config(struct program *p)
+{
+    const struct config_watch_options o = {.env = p->env, .path = p->flags->config, .loaded = &p->conf->tree, .changed = on_reload, .ctx = p};
+    return config_watch_new(&o);
 }
 
 static int effective_options(struct program *p)
@@ -338,12 +346,14 @@ static int run(struct program *p)
     if (!o->clustered) net_uv_listen_early(p->net, o->broker.host, o->broker.port);
     int rc = open_node(p);
     if (rc != 0) {
-        LOG(FTL, "can't start: %s", err_text(rc));
+        LOG_CODE(FTL, LOG_START, "can't start: %s; the lines above name the cause", err_text(rc));
         return p->ocis != NULL ? EXIT_USAGE : exit_status(rc);
     }
     p->signals = watch_signals(p);
+    if (p->flags->watch_config) p->watch = watch_config(p);
     if (p->ready) write_run_files(p);
     env_uv_run(p->env);
+    config_watch_free(p->watch);
     signals_free(p->signals);
     conf_tls_free(&p->applied.tls);
     net_uv_free(p->net);
@@ -357,5 +367,10 @@ int program_run(const struct flags *f, struct ocis *ocis)
     p.flags = f;
     p.ocis = ocis;
     p.conf = settings_load(f, ocis);
-    return p.conf == NULL ? EXIT_USAGE : run(&p);
+    if (p.conf == NULL) return EXIT_USAGE;
+    if (ocis != NULL && ocis_make_certificate(ocis) != 0) {
+        fprintf(stderr, "%s: %s\n", f->program, ocis->error);
+        return EXIT_USAGE;
+    }
+    return run(&p);
 }

@@ -6,6 +6,7 @@
 
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
+#include "cmd/conf/conf_show.h"
 #include "cmd/flags.h"
 #include "cmd/ocis.h"
 
@@ -16,7 +17,9 @@ int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
     int rc = ocis == NULL ? 0 : ocis_conf(ocis, c);
     if (rc == 0 && f->config != NULL) rc = conf_read(c, f->config);
     if (rc == 0) rc = flags_apply(f, c);
-    return rc == 0 ? conf_finish(c) : rc;
+    if (rc == 0) rc = conf_finish(c);
+    if (rc == 0 && ocis != NULL) ocis_warn(ocis, c);
+    return rc;
 }
 
 struct conf *settings_load(const struct flags *f, struct ocis *ocis)
@@ -34,6 +37,12 @@ void settings_free(struct conf *c)
     free(c);
 }
 
+static void print_warnings(const struct flags *f, const struct conf *c)
+{
+    for (size_t i = 0; i < c->warnings.count; i++)
+        fprintf(stderr, "%s: warning: %s\n", f->program, c->warnings.at[i]);
+}
+
 int settings_test(const struct flags *f, struct ocis *ocis)
 {
     if (f->config == NULL && ocis == NULL) {
@@ -44,13 +53,27 @@ int settings_test(const struct flags *f, struct ocis *ocis)
     }
     struct conf *c = settings_load(f, ocis);
     if (c == NULL) return EXIT_USAGE;
+    if (ocis != NULL && ocis_lacks_certificate(ocis)) c->tls.given = false; /* A start makes it. */
     int rc = conf_tls_check(c);
     if (rc != 0) fprintf(stderr, "%s: %s\n", f->program, c->error);
-    for (size_t i = 0; rc == 0 && i < c->warnings.count; i++)
-        fprintf(stderr, "%s: warning: %s\n", f->program, c->warnings.at[i]);
+    if (rc == 0) print_warnings(f, c);
     if (rc == 0 && ocis != NULL) printf("%s: the settings of `server` are valid\n", f->program);
     if (rc == 0 && ocis == NULL)
         printf("%s: configuration file %s is valid\n", f->program, f->config);
     settings_free(c);
     return rc == 0 ? 0 : EXIT_USAGE;
+}
+
+int settings_show(const struct flags *f, struct ocis *ocis)
+{
+    struct conf *c = settings_load(f, ocis);
+    if (c == NULL) return EXIT_USAGE;
+    print_warnings(f, c);
+    printf(ocis != NULL ? "# The settings of `%s server` in this environment.\n"
+                        : "# The settings of `%s` with these options.\n",
+           f->program);
+    conf_show(c, stdout);
+    if (ocis != NULL) ocis_show(ocis, stdout);
+    settings_free(c);
+    return fflush(stdout) == 0 && !ferror(stdout) ? 0 : EXIT_USAGE;
 }

@@ -1,4 +1,4 @@
-/* settings.h - builds the effective config from all its sources, and checks it for `-t`.
+/* settings.h - builds the effective config from all its sources, and checks or prints it.
  * Later sources win: defaults, the ocis profile, the config file, flags. */
 #pragma once
 
@@ -16,3 +16,5 @@ struct conf *settings_load(const struct flags *f, struct ocis *ocis);
 void settings_free(struct conf *c);
 /* Runs `-t`, which starts nothing and writes no file. Returns the exit status. */
 int settings_test(const struct flags *f, struct ocis *ocis);
+/* Runs `gannet config`, likewise. */
+int settings_show(const struct flags *f, struct ocis *ocis);

@@ -1,0 +1,83 @@
+"""Config files as editors save them, blocks that are given twice, and `gannet config`."""
+
+import os
+import pathlib
+import re
+import subprocess
+
+import pytest
+
+import natsraw
+
+LOGIN = "# who may connect\nauthorization {\n  user: kim\n  password: pw\n}\nmax_payload: 2097152.0\n"
+SAVED = {
+    "cr": LOGIN.replace("\n", "\r").encode(),
+    "bom-crlf": LOGIN.replace("\n", "\r\n").encode("utf-8-sig"),
+    "utf-16": LOGIN.encode("utf-16"),
+    "no-break-spaces": LOGIN.replace("\n", " \n").replace(" ", "\xa0").encode(),
+}
+
+
+def run(env, *words, **variables):
+    env.only_gannet()
+    return subprocess.run(
+        [env.binary, *words], cwd=env.folder, env=variables, capture_output=True, text=True, timeout=30, check=False
+    )
+
+
+@pytest.mark.parametrize("read", ["login.conf", "main.conf"])
+@pytest.mark.parametrize("form", SAVED)
+def test_a_saved_file_protects_as_the_clean_one(env, form, read):
+    env.only_gannet()
+    pathlib.Path(env.folder, "login.conf").write_bytes(SAVED[form])
+    env.file("main.conf", "include login.conf\n")
+    server = env.server("-c", os.path.join(env.folder, read), jetstream=False)
+    assert server.client(**{"user": "kim", "pass": "pw"}).info["max_payload"] == 2097152
+    with pytest.raises(natsraw.NatsError):
+        server.client()
+
+
+def test_a_later_block_replaces_the_included_one(env):
+    env.file("base.conf", "authorization { users: [{user: old, password: pw}] }\n")
+    server = env.server("-c", env.file("a.conf", "include base.conf\nauthorization { token: new }\n"), jetstream=False)
+    server.client(auth_token="new")
+    with pytest.raises(natsraw.NatsError):
+        server.client(**{"user": "old", "pass": "pw"})
+
+
+def test_an_empty_file_is_named_also_when_included(env):
+    env.file("users.conf", "# the template wrote nothing\n")
+    env.file("a.conf", "port: 1\ninclude users.conf\n")
+    for name in ("a.conf", "users.conf"):
+        done = run(env, "-t", "-c", name)
+        assert done.returncode == 0 and "users.conf:1:1: config has no values or is empty" in done.stderr
+
+
+def test_config_shows_each_value_with_its_origin_and_no_secret(env):
+    env.file("users.conf", "WORD: hush1\nA { users: [{user: a, password: $WORD}, {user: b, password: $PW}] }\n")
+    env.file(
+        "a.conf",
+        "listen: 127.0.0.1:4333\n"
+        "accounts { include users.conf }\n"
+        'server_tags: ["two\\nlines"]\n'
+        "cluster { listen: 'nats://r:hush3@127.0.0.1:6222', routes: ['nats://r:hush4@a:1,nats://hush5@b:2'] }\n"
+        "leafnodes { remotes: [{url: 'nats://u:hush6@c'}] }\n"
+        "ping_interval: 1m\n",
+    )
+    done = run(env, "config", "-c", "a.conf", "-p", "4444", PW="hush2")
+    lines = {re.sub(" +# ", " # ", line) for line in done.stdout.splitlines()}
+    assert done.returncode == 0 and "hush" not in done.stdout + done.stderr
+    assert {
+        'host: "127.0.0.1" # a.conf:1',
+        "port: 4444 # -p",
+        "max_payload: 1048576 # default",
+        "ping_interval: 60s # a.conf:6",
+        'server_tags[0]: "two\\x0alines" # a.conf:3',
+        'accounts.A.users[1].user: "b" # users.conf:2',
+        "accounts.A.users[1].password: <hidden> # users.conf:2, $PW",
+        "cluster.authorization.password: <hidden> # a.conf:4",
+        'cluster.routes[1]: "nats://<hidden>@b:2" # a.conf:4',
+    } <= lines
+    assert run(env, "-c", "a.conf", "-p", "4444", "config", PW="hush2").stdout == done.stdout
+    assert "authorization.token: <hidden>" in run(env, "config", "--auth", "hush").stdout
+    assert run(env, "config", "-c", "a.conf").returncode == 1
