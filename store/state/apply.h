@@ -9,6 +9,7 @@
 #include "store/state/audience.h"
 #include "store/state/dedup.h"
 #include "store/state/expiry.h"
+#include "store/state/sources.h"
 #include "store/state/state.h"
 #include "store/state/transform.h"
 
@@ -45,16 +46,6 @@ enum stream_check {
     CHECK_COUNTER = 512,
 };
 
-/* A mirror's or a source's place in its origin. */
-struct source_apply {
-    uint32_t origin;   /* id of the stream that seq belongs to; 0: none yet */
-    stream_seq seq;    /* all up to here is copied or passed over */
-    int64_t active_ns; /* of the last copy; 0: never */
-    struct text *filters;
-    struct transform **transforms; /* NULL in it: only a filter */
-    size_t filter_count, transform_count;
-};
-
 struct stream_apply {
     struct stream *stream;
     struct account *account;
@@ -71,6 +62,10 @@ struct stream_apply {
     struct transform *transform, *republish;
     struct source_apply *sources;
     size_t source_count;
+    struct source_former *former; /* sources that updates removed, oldest first */
+    size_t former_count;
+    struct list readers;  /* source_apply.reader: mirrors and sources that copy from this stream */
+    stream_seq held_from; /* the sweep may find messages from here on that a reader left; 0: none */
     struct audience audience;
     bool counting;  /* some consumer is, perhaps */
     bool restoring; /* fills from a backup */
@@ -155,9 +150,6 @@ uint64_t apply_remove_matching(struct stream *s,
                                stream_seq *from,
                                stream_seq below,
                                uint64_t max);
-/* Acked by one consumer, or no longer of interest to one that is gone: work queues drop it,
- * interest streams do when nobody else needs it. */
-void apply_release(struct stream *s, stream_seq seq);
 /* Rules changed for messages that are there (a consumer went or changed its filters, a lower limit
  * per subject): each is looked at again, in sequence order. The first part at once, the rest by the
  * clock, a part per command. */
@@ -211,9 +203,6 @@ bool apply_publish_stored(void *stream, stream_seq seq); /* for expiry_sweep */
 void apply_publish_enforce_subject(struct stream *s, struct text subject);
 /* The oldest messages of a literal subject go until at most `keep` are left. */
 void apply_publish_keep(struct stream *s, struct text subject, uint64_t keep);
-/* What came before seq goes. A subject with wildcards stands for all it matches: that is how a
- * client purges many keys. */
-void apply_publish_rollup(struct stream *s, struct text subject, stream_seq seq);
 /* Whatever the limits don't allow once a message of this subject came. */
 void apply_publish_trim(struct stream *s, struct text subject);
 /* What the same command has let in and not stored yet, so that limits count it. */
@@ -221,6 +210,7 @@ struct publish_ahead {
     uint64_t of_subject;  /* messages on the subject that is asked about; set by the caller */
     uint64_t msgs, bytes; /* more than there are now */
     uint64_t stored;      /* bytes, whatever they replace */
+    uint64_t before;      /* sequences that are taken before this message gets its own */
 };
 /* Does the message fit sizes and limits? Else the result says why not. Adds it to what is ahead. */
 int apply_publish_sizes(struct apply *a,
@@ -238,6 +228,10 @@ stream_seq apply_publish_seen(struct stream *s, struct text id);
 /* As the stream's transform maps it, in room of LIMIT_SUBJECT_BYTES; what it doesn't match stays.
  */
 struct text apply_publish_subject(const struct stream *s, struct text subject, char *room);
+/* Returns true, and fills in the result, if the stream has seen the message's id in its window. */
+bool apply_publish_duplicate(struct apply *a, struct stream *s, const struct command_publish *c);
+/* Records the id of the stream's last message, which may be empty. Times must not go back. */
+void apply_publish_remember(struct stream *s, struct text id, stream_seq seq, int64_t time_ns);
 /* Stores what was let in, and removes what goes because it came. Returns the sequence. */
 stream_seq
 apply_publish_take(struct stream *s, const struct command_publish *c, struct slice owner);
@@ -250,6 +244,8 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
 /* ---- apply_schedule.c ---- */
 /* Is there a schedule on the subject, or nothing? */
 bool apply_schedule_on(struct stream *s, struct text subject);
+/* Prepares for a message with Nats-Scheduler on this subject, which cancels no schedule. */
+void apply_schedule_protect(struct stream *s, struct text subject);
 /* The stored message is a schedule, due then. */
 void apply_schedule_add(struct stream *s, stream_seq seq, int64_t due_ns);
 /* ---- apply_counter.c ---- */
@@ -262,12 +258,10 @@ struct counter_step {
 };
 /* What an increment becomes. Changes nothing but state.counter. */
 int apply_counter(struct apply *a, struct stream *s, struct counter_step *t);
-/* ---- apply_copy.c ---- */
-/* The config changed: places in sources that stay are kept. */
-void apply_copy_configure(struct stream *s, const struct stream_config *was);
-void apply_copy_free(struct stream_apply *apply);
 /* ---- apply_consumer.c ---- */
 void apply_consumer_drop(struct state *s, struct consumer *c);
+/* Returns the number of consumers that count against the account's max_consumers in this stream. */
+uint64_t apply_consumer_counted(const struct stream *s);
 /* Filters that overlap with another consumer's of a work queue. */
 int apply_consumer_unique(struct apply *a,
                           const struct stream *s,

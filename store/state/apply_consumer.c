@@ -12,6 +12,7 @@
 #include "store/state/apply.h"
 #include "store/state/fields.h"
 #include "store/state/level.h"
+#include "store/state/retention.h"
 #include "store/state/rows.h"
 
 /* ---- rules between a consumer and its stream ---- */
@@ -44,13 +45,19 @@ static int check_unique(struct apply *a,
     return apply_consumer_unique(a, s, config, self);
 }
 
+uint64_t apply_consumer_counted(const struct stream *s)
+{
+    bool per_stream = state_level(s->state) >= LEVEL_CONSUMERS;
+    return per_stream ? s->consumers.count : s->apply->account->consumers;
+}
+
 static int check_room(struct apply *a, const struct stream *s, const struct consumer_config *config)
 {
     const struct account *account = s->apply->account;
     const struct account_limits *l = &account->limits;
     bool full =
         s->config.max_consumers > 0 && s->consumers.count >= (uint64_t)s->config.max_consumers;
-    if (full || (l->max_consumers >= 0 && account->consumers >= (uint64_t)l->max_consumers))
+    if (full || (l->max_consumers >= 0 && apply_consumer_counted(s) >= (uint64_t)l->max_consumers))
         return apply_refuse(a, JS_MAXIMUM_CONSUMERS_LIMIT);
     if (l->max_ack_pending > 0 && config->max_ack_pending > l->max_ack_pending)
         return apply_fail(a, JS_CONSUMER_MAX_PENDING_ACK_EXCESS, "%" PRId64, l->max_ack_pending);
@@ -99,7 +106,12 @@ static void update(struct apply *a,
     uint16_t refiltered = c->refiltered;
     consumer_keep_unnamed(c, to);
     if (check_update(a, c, command, to) != 0) return;
+    bool moves = !text_equal(c->config.deliver_subject, to->deliver_subject);
     apply_read(consumer_configure(c, to));
+    /* The subscriber of the old deliver subject is gone and won't ack. */
+    if (moves && state_level(a->state) >= LEVEL_CONSUMERS)
+        consumer_expire_pending(c, a->state->now_ns);
+    consumer_revive(c, a->state->now_ns);
     if (c->refiltered != refiltered && c->stream->config.retention == RETENTION_INTEREST)
         apply_sweep_begin(c->stream);
     apply_dirty_consumer(c);
@@ -367,7 +379,7 @@ static void deliver(struct apply *a,
     if (c->config.ack_policy != ACK_POLICY_NONE || c->stream->config.retention == RETENTION_LIMITS)
         return;
     for (size_t i = again; i < count; i++) /* delivered is as good as acked */
-        apply_release(c->stream, s->items[i].sseq);
+        retention_release(c->stream, s->items[i].sseq);
 }
 
 void apply_consumer_deliver(struct apply *a, struct reader fields)
@@ -388,16 +400,20 @@ void apply_consumer_deliver_ahead(struct apply *a, struct reader fields)
 
 /* ---- acks ---- */
 
-/* Not pending: acked before, or given up at max_deliver. What was given up may still be acked late;
- * the subject is checked, since the sequence comes from the client. */
+/* Acks a message that isn't pending. One that was given up before LEVEL_RETENTION is not recorded,
+ * so it is released if it matches the consumer's filters. */
 static uint64_t ack_late(struct consumer *c, stream_seq seq)
 {
     struct stream *s = c->stream;
     struct store_msg m;
+    if (consumer_settle(c, seq)) {
+        retention_release(s, seq);
+        return 1;
+    }
     if (s->config.retention == RETENTION_LIMITS || seq > c->delivered.sseq) return 0;
     int rc = store_get(s->store, seq, &s->state->cursor, &m);
     apply_read(rc);
-    if (rc == 0 && consumer_matches(c, m.subject)) apply_release(s, seq);
+    if (rc == 0 && consumer_matches(c, m.subject)) retention_release(s, seq);
     return 0;
 }
 
@@ -411,7 +427,7 @@ static uint64_t ack_one(struct consumer *c, const struct command_ack *command, s
     }
     c->counted.acked_again += p->deliveries > 1;
     consumer_settle(c, seq);
-    apply_release(c->stream, seq);
+    retention_release(c->stream, seq);
     return 1;
 }
 
@@ -442,18 +458,19 @@ static uint64_t ack_progress(struct consumer *c, const struct command_ack *comma
     return 1;
 }
 
-/* Only what is pending is released: what lies between didn't match or is gone. */
+/* Acks the pending messages up to seq. An earlier message that was given up stays for dead-letter
+ * handling until it is acked by its own sequence. */
 static uint64_t ack_upto(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     (void)command;
     for (size_t i = 0; i < c->pending_count && c->pending[i].sseq <= seq; i++)
         c->counted.acked_again += c->pending[i].deliveries > 1;
-    if (c->stream->config.retention == RETENTION_LIMITS) return consumer_settle_upto(c, seq);
-    uint64_t count = 0;
+    uint64_t count = given_up_find(&c->given_up, seq) != NULL ? ack_late(c, seq) : 0;
+    if (c->stream->config.retention == RETENTION_LIMITS) return count + consumer_settle_upto(c, seq);
     while (c->pending_count > 0 && c->pending[0].sseq <= seq) {
         stream_seq first = c->pending[0].sseq;
         consumer_settle(c, first);
-        apply_release(c->stream, first);
+        retention_release(c->stream, first);
         count++;
     }
     return count;
@@ -463,13 +480,21 @@ static uint64_t ack_upto(struct consumer *c, const struct command_ack *command, 
 static uint64_t ack_term(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     const struct consumer_pending *p = consumer_find(c, seq);
-    if (p == NULL) return 0;
-    struct consumer_pending was = *p;
+    const struct given_up_run *run = given_up_find(&c->given_up, seq);
+    struct consumer_pending was = {0};
+    if (p != NULL) {
+        was = *p;
+    } else if (run != NULL) {
+        was.cseq = run->cseq + (seq - run->sseq);
+        was.deliveries = run->deliveries;
+    } else {
+        return 0;
+    }
     bool all =
         ack_policy_all(c->config.ack_policy) && state_level(c->stream->state) >= LEVEL_TERM_ALL;
     uint64_t count = all ? ack_upto(c, command, seq) : consumer_settle(c, seq);
     WATCH(c->stream->state, terminated, c, seq, was.cseq, was.deliveries, command->reason);
-    if (!all) apply_release(c->stream, seq);
+    if (!all) retention_release(c->stream, seq);
     return count;
 }
 
@@ -477,7 +502,11 @@ static uint64_t ack_term(struct consumer *c, const struct command_ack *command, 
 static uint64_t ack_exhausted(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     (void)command;
-    return consumer_settle(c, seq);
+    if (state_level(c->stream->state) < LEVEL_RETENTION) return consumer_settle(c, seq);
+    /* An update may have raised max_deliver since the leader proposed this. */
+    const struct consumer_pending *p = consumer_find(c, seq);
+    int64_t max = c->config.max_deliver;
+    return p != NULL && max > 0 && p->deliveries >= (uint64_t)max && consumer_give_up(c, seq);
 }
 
 /* What each kind does to one sequence; returns how many it settled or changed. */

@@ -1,16 +1,14 @@
-/* apply_copy.c - mirrors and sources: messages of one stream go into another.
+/* apply_copy.c - copies the next messages of an origin into a mirror or a stream with sources.
  *
- * Every stream is on every node, so the leader only proposes `copy what is next from source i`, and
- * each node copies from its own state: no message passes the log twice. Where a source stands is
- * part of the state and moves here alone, so neither a repeated command nor a new leader copies
- * anything twice.
+ * Every stream is on every node, so the leader proposes only which source should advance, and each
+ * node copies from its own state. The position (sources.h) is replicated and moves only here, so
+ * neither a repeated command nor a new leader copies a message twice.
  *
- * A mirror keeps sequences and times. A source's messages get the stream's own, and a header line
- * that says where they came from. What a limit refuses stops the copying: the leader tries again
- * when something went, or after a while. */
+ * Each message becomes a publish and is stored by apply_publish.c. A mirror keeps the origin's
+ * sequences and timestamps; a source adds a header that names the origin. A limit that refuses a
+ * message ends the command, and the leader retries when there is space, or after a second. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -20,96 +18,12 @@
 #include "store/state/fields.h"
 #include "store/state/header.h"
 #include "store/state/level.h"
-#include "store/state/stream_rules.h"
+#include "store/state/retention.h"
 
 #define COPY_MESSAGES_MAX 1000 /* of one command, whatever it says */
 #define COPY_BYTES_MAX MIB(1)
 #define COPY_SCAN_MAX 4096
 #define COPY_SPAN 65536 /* sequences that one command passes, see copy_next */
-#define SOURCE_HEADER "Nats-Stream-Source"
-
-/* ---- a stream's sources ---- */
-
-static const struct stream_source *config_of(const struct stream *s, size_t i)
-{
-    return s->config.mirror_count != 0 ? s->config.mirror : &s->config.sources[i];
-}
-
-static void source_compile(struct source_apply *a, const struct stream_source *c)
-{
-    const char *why;
-    bool in_source;
-    a->filter_count = c->transform_count != 0 ? c->transform_count : c->filter_subject.bytes != 0;
-    a->filters = check_alloc((a->filter_count + 1) * sizeof *a->filters);
-    a->transforms = check_alloc((c->transform_count + 1) * sizeof(struct transform *));
-    a->transform_count = c->transform_count;
-    if (c->filter_subject.bytes != 0) a->filters[0] = c->filter_subject;
-    for (size_t i = 0; i < c->transform_count; i++) {
-        const struct stream_transform *t = &c->transforms[i];
-        a->filters[i] = t->src.bytes != 0 ? t->src : TEXT(">");
-        if (t->dest.bytes == 0) continue;
-        /* Was checked when it came. */
-        if (transform_new(t->src, t->dest, &a->transforms[i], &why, &in_source) != 0)
-            a->transforms[i] = NULL;
-    }
-}
-
-static void source_free(struct source_apply *a)
-{
-    for (size_t i = 0; i < a->transform_count; i++)
-        transform_free(a->transforms[i]);
-    free(a->transforms);
-    free(a->filters);
-}
-
-void apply_copy_free(struct stream_apply *apply)
-{
-    for (size_t i = 0; i < apply->source_count; i++)
-        source_free(&apply->sources[i]);
-    free(apply->sources);
-    apply->sources = NULL;
-    apply->source_count = 0;
-}
-
-/* A source that stays goes on where it stands, wherever it is in the list now. */
-void apply_copy_configure(struct stream *s, const struct stream_config *was)
-{
-    struct stream_apply *apply = s->apply;
-    size_t count = stream_source_count(s);
-    struct source_apply *made = count == 0 ? NULL : check_alloc(count * sizeof *made);
-    for (size_t i = 0; i < count; i++) {
-        const struct stream_source *c = config_of(s, i);
-        source_compile(&made[i], c);
-        for (size_t k = 0; k < apply->source_count; k++) {
-            const struct stream_source *old = was->mirror_count ? was->mirror : &was->sources[k];
-            if (!stream_rules_same(c, old)) continue;
-            made[i].origin = apply->sources[k].origin;
-            made[i].seq = apply->sources[k].seq;
-            made[i].active_ns = apply->sources[k].active_ns;
-        }
-    }
-    apply_copy_free(apply);
-    apply->sources = made;
-    apply->source_count = count;
-}
-
-size_t stream_source_count(const struct stream *s)
-{
-    return s->config.mirror_count != 0 ? s->config.mirror_count : s->config.source_count;
-}
-
-struct stream_source_info
-stream_source_info(const struct stream *s, size_t i, const struct stream *origin)
-{
-    const struct source_apply *a = &s->apply->sources[i];
-    struct stream_source_info info = {.config = config_of(s, i), .active_ns = a->active_ns};
-    if (origin == NULL) return info;
-    stream_seq last = stream_counts(origin).last;
-    stream_seq at = a->origin == origin->id ? a->seq : 0;
-    info.found = true;
-    info.lag = last > at ? last - at : 0;
-    return info;
-}
 
 /* ---- one message ---- */
 
@@ -119,7 +33,9 @@ struct copy {
     const struct stream_source *config;
     struct source_apply *source;
     struct store_cursor cursor; /* of its own: apply's is used while the message is in hand */
+    struct consumer *consumer;  /* the origin's consumer that holds the position, or NULL */
     bool mirror;
+    bool full_rules; /* LEVEL_SOURCES */
     char subject[LIMIT_SUBJECT_BYTES], subject_own[LIMIT_SUBJECT_BYTES];
     uint64_t bytes;
 };
@@ -142,19 +58,15 @@ static struct text copy_subject(struct copy *c, struct text subject)
     return apply_publish_subject(c->to, source_subject(c, subject), c->subject_own);
 }
 
-/* The line that names the origin: stream, sequence, filter, destination, subject. */
+/* Writes the header that names the origin: stream, sequence, filter, destination, subject. */
 static void put_source_line(struct writer *w, const struct copy *c, const struct store_msg *m)
 {
-    struct text filter = c->config->filter_subject, dest = {0}, all = TEXT(">");
+    struct stream_transform shown = source_shown(c->config);
     char seq[24];
-    if (c->config->transform_count != 0) {
-        filter = c->config->transforms[0].src;
-        dest = c->config->transforms[0].dest;
-    }
     int n = snprintf(seq, sizeof seq, " %" PRIu64 " ", m->seq);
     const struct text parts[] = {
         TEXT(SOURCE_HEADER ": "), c->config->name, {.at = seq, .bytes = (size_t)n},
-        filter.bytes == 0 ? all : filter, TEXT(" "), dest.bytes == 0 ? all : dest, TEXT(" "),
+        shown.src, TEXT(" "), shown.dest, TEXT(" "),
         m->subject, TEXT("\r\n\r\n")};
     for (size_t i = 0; i < ARRAY_COUNT(parts); i++)
         writer_put(w, parts[i].at, parts[i].bytes);
@@ -186,49 +98,63 @@ static struct slice copy_bytes(const struct copy *c, const struct store_msg *m, 
     return writer_take(&w);
 }
 
-static void copy_rollup(struct stream *s, const struct store_msg *m)
+static uint32_t rollup_flags(const struct copy *c, struct text header)
 {
-    struct text what = header_find(m->header, "Nats-Rollup");
-    if (what.bytes != 3 || !s->config.allow_rollup_hdrs || s->config.deny_purge) return;
-    if (strncasecmp(what.at, "all", 3) == 0) apply_remove_below(s, m->seq);
-    if (strncasecmp(what.at, "sub", 3) == 0) apply_publish_rollup(s, m->subject, m->seq);
+    const struct stream_config *config = &c->to->config;
+    struct text what = header_find(header, "Nats-Rollup");
+    if (what.bytes != 3 || !config->allow_rollup_hdrs || config->deny_purge) return 0;
+    if (c->mirror && !c->full_rules) return 0;
+    if (strncasecmp(what.at, "all", 3) == 0) return PUBLISH_ROLLUP_ALL;
+    return strncasecmp(what.at, "sub", 3) == 0 ? PUBLISH_ROLLUP_SUBJECT : 0;
 }
 
-/* A mirror that becomes a stream of its own goes on with its origin's schedules. Those that were
- * over there are told by the last message that they made: here they go, too. */
-static void copy_schedule(struct stream *s, const struct store_msg *m)
+/* A mirror records its origin's schedules, and runs them if it is promoted. The last message that a
+ * schedule fired removes the schedule here as it did in the origin. */
+static void read_schedule(struct copy *c, struct command_publish *p, char *buffer)
 {
-    struct text by = header_find(m->header, "Nats-Scheduler");
-    if (header_find(m->header, "Nats-Schedule").bytes != 0) {
-        apply_schedule_add(s, m->seq, SCHEDULE_UNKNOWN);
-    } else if (by.bytes != 0 &&
-               text_equal(header_find(m->header, "Nats-Schedule-Next"), TEXT("purge"))) {
-        if (fields_subject_valid(by) && apply_schedule_on(s, by)) apply_publish_keep(s, by, 0);
+    const struct stream_config *config = &c->to->config;
+    bool records = c->mirror && c->from->config.allow_msg_schedules;
+    bool purges = records || (c->full_rules && config->allow_rollup_hdrs && !config->deny_purge);
+    if (header_find(p->header, "Nats-Schedule").bytes != 0) {
+        p->flags |= records ? PUBLISH_SCHEDULE : 0;
+        p->due_ns = SCHEDULE_UNKNOWN;
+        return;
     }
+    if (!purges || !text_equal(header_find(p->header, "Nats-Schedule-Next"), TEXT("purge"))) return;
+    struct text scheduler = header_find(p->header, "Nats-Scheduler");
+    if (!fields_subject_valid(scheduler)) return;
+    if (c->full_rules) {
+        scheduler = copy_subject(c, scheduler);
+        memcpy(buffer, scheduler.at, scheduler.bytes);
+        scheduler.at = buffer;
+    }
+    if (!apply_schedule_on(c->to, scheduler)) return;
+    p->flags |= PUBLISH_UNSCHEDULE;
+    p->scheduler = scheduler;
 }
 
-static void copy_store(struct copy *c, struct store_msg *m, struct slice owner)
+/* Sets what a publisher's node would have read from the headers. The origin has checked the
+ * expectations, and a header that this stream doesn't allow is stored without effect. */
+static void read_headers(struct copy *c, struct command_publish *p, char *buffer)
 {
-    struct stream *s = c->to;
-    bool timed = s->config.allow_msg_ttl && m->header.bytes != 0;
-    int64_t ttl_ns = timed ? header_ttl(m->header) : 0;
-    if (c->mirror) store_skip_to(s->store, m->seq - 1);
-    stream_seq seq = apply_publish_store(s, m, owner, ttl_ns);
-    c->apply->result.seq = seq;
-    if (m->seq == 0) return; /* nobody is interested */
-    if (!c->mirror && m->header.bytes != 0) copy_rollup(s, m);
-    if (c->mirror && c->from->config.allow_msg_schedules && m->header.bytes != 0)
-        copy_schedule(s, m);
-    apply_publish_trim(s, m->subject);
+    const struct stream_config *config = &c->to->config;
+    if (p->header.bytes == 0) return;
+    if (c->full_rules && config->duplicate_window_ns > 0)
+        p->msg_id = header_find(p->header, "Nats-Msg-Id");
+    if (p->msg_id.bytes != 0) p->flags |= PUBLISH_MSG_ID;
+    if (config->allow_msg_ttl) p->ttl_ns = header_ttl(p->header);
+    if (p->ttl_ns != 0) p->flags |= PUBLISH_TTL;
+    p->flags |= rollup_flags(c, p->header);
+    read_schedule(c, p, buffer);
 }
 
-/* Into a counter stream: its total grows by what the origin's did. False: no counter's message. */
-static bool
-copy_count(struct copy *c, const struct store_msg *m, struct store_msg *out, struct slice *owner)
+/* In a counter stream, turns the origin's total into an increment. Returns false for a message that
+ * is not a counter's. */
+static bool copy_count(struct copy *c, const struct store_msg *m, struct command_publish *p)
 {
-    struct counter_step t = {.subject = out->subject,
-                             .header = out->header,
-                             .body = out->body,
+    struct counter_step t = {.subject = p->subject,
+                             .header = p->header,
+                             .body = p->body,
                              .source = c->config->name,
                              .source_subject = m->subject};
     if ((c->to->apply->checks & CHECK_COUNTER) == 0) return true;
@@ -236,127 +162,150 @@ copy_count(struct copy *c, const struct store_msg *m, struct store_msg *out, str
         c->apply->result.error = JS_OK;
         return false;
     }
-    out->header = t.header;
-    out->body = t.body;
-    slice_release(owner);
-    *owner = slice_ref(c->to->state->counter);
+    p->header = t.header;
+    p->body = t.body;
     return true;
 }
 
-/* It was refused, whatever leaves the stream. */
-static bool never_fits(const struct copy *c, const struct store_msg *m)
+/* Returns true if the refused message would not fit even into the empty stream. */
+static bool never_fits(const struct copy *c, const struct command_publish *p)
 {
     const struct stream *s = c->to;
+    const struct store_msg m = {.subject = p->subject, .header = p->header, .body = p->body};
     enum js_error error = c->apply->result.error;
-    bool whole = s->config.max_bytes > 0 && store_msg_bytes(m) > (uint64_t)s->config.max_bytes;
+    bool whole = s->config.max_bytes > 0 && store_msg_bytes(&m) > (uint64_t)s->config.max_bytes;
     return error == JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM ||
            error == JS_STREAM_HEADER_EXCEEDS_MAXIMUM ||
            (whole && state_level(s->state) >= LEVEL_COPY);
 }
 
-/* False: a limit is in the way, and nothing behind it may go first. */
-static bool copy_one(struct copy *c, const struct store_msg *m)
+enum copy_outcome {
+    COPY_DONE,    /* the stream has the message, or has no interest in it */
+    COPY_SKIPPED, /* the stream can never take it */
+    COPY_BLOCKED, /* a limit refuses it for now, and no later message may overtake it */
+};
+
+static enum copy_outcome copy_check(struct copy *c, const struct store_msg *m, struct command_publish *p)
+{
+    if (!copy_count(c, m, p)) return COPY_SKIPPED;
+    struct command_publish checked = *p;
+    if (!c->full_rules) checked.flags = 0;
+    struct publish_ahead ahead = {.before = c->mirror ? m->seq - 1 - stream_counts(c->to).last : 0};
+    if (apply_publish_sizes(c->apply, c->to, &checked, &ahead) == 0) return COPY_DONE;
+    /* Skipping would let the origin drop the only copy: it waits until the limit is raised. */
+    bool only_copy = c->full_rules && c->from->config.retention != RETENTION_LIMITS;
+    if (only_copy || !never_fits(c, p)) return COPY_BLOCKED;
+    c->apply->result.error = JS_OK;
+    return COPY_SKIPPED;
+}
+
+static void copy_store(struct copy *c, const struct store_msg *m, struct command_publish *p, struct slice owner)
 {
     struct stream *s = c->to;
-    struct store_counts counts = stream_counts(s);
-    if (c->mirror && m->seq <= counts.last) return true;
-    size_t header_bytes;
-    struct slice owner = copy_bytes(c, m, &header_bytes);
-    struct text all = {.at = (const char *)owner.at, .bytes = owner.bytes};
-    struct store_msg out = {
-        .subject = copy_subject(c, m->subject),
-        .header = {.at = all.at, .bytes = header_bytes},
-        .body = {.at = all.at + header_bytes, .bytes = all.bytes - header_bytes},
-    };
-    bool go_on = true;
-    if (!copy_count(c, m, &out, &owner)) { /* it counts nothing: it is passed over */
-        slice_release(&owner);
-        return true;
+    if (c->mirror) {
+        /* An origin that was restored from a backup may be older than the mirror. */
+        int64_t last_ns = stream_counts(s).last_ns;
+        p->time_ns = m->time_ns < last_ns ? last_ns : m->time_ns;
+        store_skip_to(s->store, m->seq - 1);
     }
-    int rc = apply_publish_fits(c->apply, s, &out);
-    if (rc == 0) {
-        if (c->mirror) {
-            out.seq = m->seq;
-            /* An origin made anew by a restore may be older than what came before. */
-            out.time_ns = m->time_ns < counts.last_ns ? counts.last_ns : m->time_ns;
-        }
-        c->bytes += owner.bytes;
-        copy_store(c, &out, owner);
-        c->apply->result.count++;
-    } else if (never_fits(c, &out)) {
-        c->apply->result.error = JS_OK; /* it is passed over */
+    c->bytes += (s->apply->checks & CHECK_COUNTER) ? s->state->counter.bytes : owner.bytes;
+    size_t last_id_bytes = s->apply->last_msg_id_bytes;
+    c->apply->result.seq = apply_publish_take(s, p, owner);
+    if (!c->full_rules) s->apply->last_msg_id_bytes = last_id_bytes;
+    c->apply->result.count++;
+}
+
+/* The mirror has this sequence already. A restored origin repeats messages that the mirror has
+ * copied; a newer message comes from an origin that was recreated. */
+static enum copy_outcome copy_repeated(struct copy *c, const struct store_msg *m)
+{
+    if (!c->full_rules || m->time_ns <= stream_counts(c->to).last_ns) return COPY_DONE;
+    c->source->missed++;
+    return COPY_SKIPPED;
+}
+
+static enum copy_outcome copy_one(struct copy *c, const struct store_msg *m)
+{
+    if (c->mirror && m->seq <= stream_counts(c->to).last) return copy_repeated(c, m);
+    char scheduler[LIMIT_SUBJECT_BYTES];
+    size_t header_bytes = 0;
+    struct slice owner = copy_bytes(c, m, &header_bytes);
+    const char *at = (const char *)owner.at;
+    struct command_publish p = {
+        .header = {.at = at, .bytes = header_bytes},
+        .body = {.at = at + header_bytes, .bytes = owner.bytes - header_bytes},
+    };
+    read_headers(c, &p, scheduler);
+    p.subject = copy_subject(c, m->subject); /* after read_headers, which uses the same buffers */
+    enum copy_outcome outcome = COPY_DONE;
+    /* A mirror only remembers ids, for the time after its promotion. */
+    if (c->mirror || p.msg_id.bytes == 0 || !apply_publish_duplicate(c->apply, c->to, &p)) {
+        outcome = copy_check(c, m, &p);
+        if (outcome == COPY_DONE) copy_store(c, m, &p, owner);
     } else {
-        go_on = false;
+        c->bytes += owner.bytes;
     }
     slice_release(&owner);
-    return go_on;
+    return outcome;
 }
 
 /* ---- a command ---- */
 
-/* A stream of that name, but another one than before: it is read from its start. */
-static void copy_begin(struct copy *c)
+/* Tells the origin that this source has finished with a message. A work queue keeps a skipped one. */
+static void copy_release(struct copy *c, stream_seq seq, enum copy_outcome outcome)
 {
-    struct source_apply *a = c->source;
-    if (a->origin == c->from->id) return;
-    bool first = a->origin == 0;
-    a->origin = c->from->id;
-    a->seq = 0;
-    if (!first) return;
-    if (c->config->opt_start_seq != 0) a->seq = c->config->opt_start_seq - 1;
-    if (c->config->opt_start_time_ns != INT64_MIN)
-        a->seq = apply_clock_seq_at(c->from, c->config->opt_start_time_ns) - 1;
-}
-
-/* A work queue's message is done when it was copied. */
-static void copied(struct copy *c, stream_seq seq)
-{
-    if (c->from->config.retention != RETENTION_WORKQUEUE) return;
+    int retention = c->from->config.retention;
+    bool queue = retention == RETENTION_WORKQUEUE;
+    if (c->consumer != NULL && c->full_rules) {
+        if (seq > c->consumer->delivered.sseq)
+            (void)consumer_deliver(c->consumer, seq, c->apply->state->now_ns);
+        (void)consumer_settle(c->consumer, seq);
+    }
+    bool releases = c->full_rules ? !queue || outcome == COPY_DONE : queue;
+    if (!releases || retention == RETENTION_LIMITS) return;
     store_cursor_close(&c->cursor);
-    apply_remove(c->from, seq, NULL);
+    retention_release(c->from, seq);
 }
 
-/* A consumer of the origin that keeps this copy's place: what is copied counts as delivered and
- * acked, so that a stream that lives by interest keeps what isn't. */
-static void copy_place(struct copy *c)
+/* Moves the source's consumer to the source's position: all before it is delivered and acked. */
+static void consumer_follow(struct copy *c, bool recount)
 {
-    char room[2 * LIMIT_SUBJECT_BYTES];
-    struct text name, deliver;
-    if (!stream_rules_consumer(c->config, room, sizeof room, &name, &deliver)) return;
-    struct consumer *k = stream_consumer(c->from, name);
-    if (k == NULL || k->delivered.sseq >= c->source->seq) return;
-    k->delivered.cseq += c->apply->result.count;
+    struct consumer *k = c->consumer;
     k->delivered.last_ns = k->ack_floor.last_ns = c->apply->state->now_ns;
     consumer_skip(k, c->source->seq);
     (void)consumer_settle_upto(k, c->source->seq);
-    k->ack_floor.cseq = k->delivered.cseq;
-    k->ack_floor.sseq = k->delivered.sseq;
-    apply_read(consumer_recount(k));
+    consumer_move_floor(k);
+    if (recount) apply_read(consumer_recount(k));
     apply_dirty_consumer(k);
-    if (c->from->config.retention == RETENTION_INTEREST) apply_sweep_begin(c->from);
+    if (recount && c->from->config.retention == RETENTION_INTEREST) apply_sweep_begin(c->from);
 }
 
-/* The next message for the source, up to `end`; false: there is none. How far one scan comes depends
- * on where messages lie, so only sequences say where a command ends: replicas must copy the same. */
+/* Finds the next message for the source up to `end`; returns false if there is none. How far one
+ * scan gets depends on a replica's blocks, so only sequences may decide where a command ends. */
 static bool copy_next(struct copy *c, stream_seq end, struct store_msg *m)
 {
-    const struct source_apply *a = c->source;
-    stream_seq from = a->seq + 1;
+    const struct text *filters = c->source->filters;
+    size_t count = c->source->filter_count;
+    if (c->consumer != NULL && c->full_rules) {
+        filters = c->consumer->config.filters;
+        count = c->consumer->config.filter_count;
+    }
+    stream_seq from = c->source->seq + 1;
     int rc = E_AGAIN;
-    while (rc == E_AGAIN && from <= end)
-        rc = store_next(c->from->store, &from, a->filters, a->filter_count, COPY_SCAN_MAX,
-                        &c->cursor, m);
+    while (rc == E_AGAIN && from <= end) {
+        rc = store_next(c->from->store, &from, filters, count, COPY_SCAN_MAX, &c->cursor, m);
+    }
     if (rc == E_AGAIN) return false;
     apply_read(rc);
     return rc == 0 && m->seq <= end;
 }
 
-/* Up to where nothing is to be copied once there was nothing up to `end`: a gap behind it takes no
- * commands of its own, whatever its width. */
+/* Returns the end of the gap that follows `end`, so that a gap of any width takes one command. */
 static stream_seq copy_passed(struct copy *c, stream_seq end)
 {
     struct store_msg m;
-    stream_seq last = stream_counts(c->from).last, from = end + 1;
+    stream_seq last = stream_counts(c->from).last;
+    stream_seq from = end + 1;
     if (end == last || state_level(c->to->state) < LEVEL_COPY) return end;
     int rc = store_next(c->from->store, &from, NULL, 0, COPY_SCAN_MAX, &c->cursor, &m);
     apply_read(rc);
@@ -365,33 +314,79 @@ static stream_seq copy_passed(struct copy *c, stream_seq end)
 
 static void copy_run(struct copy *c, uint64_t max)
 {
-    struct source_apply *a = c->source;
+    struct source_apply *source = c->source;
     struct store_counts counts = stream_counts(c->from);
-    if (a->seq + 1 < counts.first) a->seq = counts.first - 1;
+    if (source->seq + 1 < counts.first) source->seq = counts.first - 1;
     stream_seq end = counts.last;
-    if (end > a->seq + COPY_SPAN) end = a->seq + COPY_SPAN;
+    if (end > source->seq + COPY_SPAN) end = source->seq + COPY_SPAN;
     for (uint64_t n = 0; n < max && c->bytes < COPY_BYTES_MAX; n++) {
         struct store_msg m;
         if (!copy_next(c, end, &m)) {
-            if (end > a->seq) a->seq = copy_passed(c, end);
+            if (end > source->seq) source->seq = copy_passed(c, end);
             return;
         }
         stream_seq seq = m.seq;
-        if (!copy_one(c, &m)) return;
-        a->seq = seq;
-        copied(c, seq);
+        bool wanted =
+            c->consumer == NULL || !c->full_rules || consumer_needs(c->consumer, seq, m.subject);
+        enum copy_outcome outcome = wanted ? copy_one(c, &m) : COPY_SKIPPED;
+        if (outcome == COPY_BLOCKED) return;
+        source->seq = seq;
+        if (wanted) copy_release(c, seq, outcome);
     }
 }
 
-/* An external one was found by who proposed this; an update may have been faster. */
-static struct stream *
-copy_origin(struct state *state, const struct stream *s, const struct command_copy *command)
+/* Copies for a source that names a consumer: the consumer's start and filters apply. */
+static void copy_run_durable(struct copy *c, uint64_t max)
 {
-    const struct stream_source *c = config_of(s, command->source);
+    struct consumer *k = c->consumer;
+    if (!c->full_rules) {
+        copy_run(c, max);
+        store_cursor_close(&c->cursor);
+        if (k->delivered.sseq >= c->source->seq) return;
+        k->delivered.cseq += c->apply->result.count;
+        consumer_follow(c, true);
+        return;
+    }
+    if (consumer_counting(k)) return; /* it can't deliver yet; the leader asks again */
+    /* A consumer that was reset or recreated must not bring messages a second time. */
+    if (k->ack_floor.sseq < c->source->seq) {
+        consumer_follow(c, true);
+        return;
+    }
+    c->source->seq = k->ack_floor.sseq;
+    copy_run(c, max);
+    consumer_follow(c, false);
+}
+
+/* The leader has resolved an external origin, but an update may have changed the source since. */
+static struct stream *
+copy_origin(const struct source_apply *source, const struct command_copy *command)
+{
+    const struct stream_source *c = source->config;
+    struct stream *s = source->stream;
     if ((c->external_count != 0) != (command->origin != 0)) return NULL;
-    if (command->origin == 0) return state_stream(state, s->account, c->name);
-    struct stream *origin = state_stream_by_id(state, command->origin);
+    if (command->origin == 0) return state_stream(s->state, s->account, c->name);
+    struct stream *origin = state_stream_by_id(s->state, command->origin);
     return origin != NULL && text_equal(origin->config.name, c->name) ? origin : NULL;
+}
+
+static void copy_source(struct copy *c, uint64_t max)
+{
+    source_attach(c->source, c->from);
+    c->consumer = source_consumer(c->source, c->from);
+    if (c->consumer != NULL) {
+        copy_run_durable(c, max);
+    } else {
+        copy_run(c, max);
+    }
+    c->apply->result.duplicate = false;
+    c->source->active_ns = c->apply->state->now_ns;
+    store_cursor_close(&c->cursor);
+    apply_dirty_stream(c->to);
+    if (c->from->apply->removed) {
+        c->from->apply->removed = false;
+        WATCH(c->apply->state, removed, c->from);
+    }
 }
 
 void apply_copy(struct apply *a, struct reader fields)
@@ -401,29 +396,24 @@ void apply_copy(struct apply *a, struct reader fields)
     struct stream *s = apply_stream(a, command.stream);
     if (s == NULL) return;
     if (command.source >= s->apply->source_count) {
-        apply_refuse(a, JS_BAD_REQUEST); /* an update was faster */
+        apply_refuse(a, JS_BAD_REQUEST); /* an update has removed the source */
         return;
     }
+    struct source_apply *source = &s->apply->sources[command.source];
     struct copy c = {.apply = a,
                      .to = s,
-                     .config = config_of(s, command.source),
-                     .source = &s->apply->sources[command.source],
-                     .mirror = s->config.mirror_count != 0};
-    c.from = copy_origin(a->state, s, &command);
+                     .from = copy_origin(source, &command),
+                     .config = source->config,
+                     .source = source,
+                     .mirror = s->config.mirror_count != 0,
+                     .full_rules = state_level(a->state) >= LEVEL_SOURCES};
     if (c.from == NULL || c.from == s) {
         apply_refuse(a, JS_STREAM_NOT_FOUND);
     } else if (s->config.sealed) {
         apply_refuse(a, JS_STREAM_SEALED);
+    } else if (source_consumer_error(source, c.from) != JS_OK) {
+        apply_refuse(a, (enum js_error)source_consumer_error(source, c.from));
     } else {
-        copy_begin(&c);
-        copy_run(&c, command.max < COPY_MESSAGES_MAX ? command.max : COPY_MESSAGES_MAX);
-        c.source->active_ns = a->state->now_ns;
-        store_cursor_close(&c.cursor);
-        copy_place(&c);
-        apply_dirty_stream(s);
-        if (c.from->apply->removed) {
-            c.from->apply->removed = false;
-            WATCH(a->state, removed, c.from);
-        }
+        copy_source(&c, command.max < COPY_MESSAGES_MAX ? command.max : COPY_MESSAGES_MAX);
     }
 }

@@ -19,6 +19,7 @@
 #include "store/state/apply.h"
 #include "store/state/header.h"
 #include "store/state/level.h"
+#include "store/state/retention.h"
 #include "store/state/storage_limits.h"
 
 #define ENFORCE_MAX                                                                                \
@@ -73,7 +74,7 @@ stream_seq apply_publish_seen(struct stream *s, struct text id)
     return dedup_find(d, id, over_ns);
 }
 
-static bool is_duplicate(struct apply *a, struct stream *s, const struct command_publish *c)
+bool apply_publish_duplicate(struct apply *a, struct stream *s, const struct command_publish *c)
 {
     stream_seq seq = apply_publish_seen(s, c->msg_id);
     if (seq == 0) return false;
@@ -178,6 +179,10 @@ int apply_publish_sizes(struct apply *a,
     if ((checks & CHECK_MSG_SIZE) &&
         c->header.bytes + c->body.bytes > (uint64_t)s->config.max_msg_size)
         return apply_refuse(a, JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
+    bool dropped = (checks & CHECK_INTEREST) && state_level(s->state) >= LEVEL_RETENTION &&
+                   !retention_needed(s, stream_counts(s).last + 1 + ahead->before, c->subject);
+    ahead->before++;
+    if (dropped) return 0; /* it takes no space */
     ahead->stored += bytes;
     if ((checks & CHECK_ACCOUNT) && check_account(a, s, ahead->stored) != 0) return E_INVAL;
     if ((checks & CHECK_ACCOUNT) && storage_limits_full(s, ahead->stored) &&
@@ -222,7 +227,7 @@ static int check(struct apply *a, struct stream *s, struct command_publish *c)
     if (s->apply->checks & CHECK_SEALED) return apply_refuse(a, JS_STREAM_SEALED);
     if ((c->flags & PUBLISH_TTL) && !config->allow_msg_ttl)
         return apply_refuse(a, JS_MESSAGE_TTL_DISABLED);
-    if ((c->flags & PUBLISH_MSG_ID) && is_duplicate(a, s, c)) return E_EXISTS;
+    if ((c->flags & PUBLISH_MSG_ID) && apply_publish_duplicate(a, s, c)) return E_EXISTS;
     int rc = check_expectations(a, s, c);
     if (rc != 0) return rc;
     if ((c->flags & (PUBLISH_ROLLUP_SUBJECT | PUBLISH_ROLLUP_ALL)) &&
@@ -236,7 +241,7 @@ static int check(struct apply *a, struct stream *s, struct command_publish *c)
 
 /* ---- storing ---- */
 
-static void remember_id(struct stream *s, struct text id, stream_seq seq)
+void apply_publish_remember(struct stream *s, struct text id, stream_seq seq, int64_t time_ns)
 {
     struct stream_apply *apply = s->apply;
     if (id.bytes == 0 && apply->last_msg_id_bytes == 0) return;
@@ -247,46 +252,31 @@ static void remember_id(struct stream *s, struct text id, stream_seq seq)
     if (id.bytes > 0) memcpy(apply->last_msg_id, id.at, id.bytes);
     apply->last_msg_id_bytes = id.bytes;
     if (id.bytes > 0) {
-        dedup_add(&apply->dedup, id, seq, s->state->now_ns);
+        dedup_add(&apply->dedup, id, seq, time_ns);
         apply_clock_due(
             s, apply_clock_after(apply_clock_age(s->state), s->config.duplicate_window_ns));
     }
     apply_dirty_stream(s);
 }
 
-static bool interest(struct stream *s, struct text subject)
+static void tell(struct consumer *c, const struct store_msg *m)
 {
-    const struct audience *a = &s->apply->audience;
-    if (audience_find(s, subject)) {
-        size_t i = 0;
-        while (i < a->found_count && (a->found[i]->local || !consumer_matches(a->found[i], subject)))
-            i++;
-        return i < a->found_count;
-    }
-    LIST_FOREACH (n, &s->consumer_list) {
-        if (consumer_matches(CONTAINER_OF(n, struct consumer, in_stream), subject)) return true;
-    }
-    return false;
+    if (consumer_appended(c, m->seq, m->subject)) apply_dirty_consumer(c);
 }
 
-static void tell(struct consumer *c, struct text subject)
-{
-    if (consumer_appended(c, subject)) apply_dirty_consumer(c);
-}
-
-static void tell_consumers(struct stream *s, struct text subject)
+static void tell_consumers(struct stream *s, const struct store_msg *m)
 {
     const struct audience *a = &s->apply->audience;
-    if (audience_find(s, subject)) {
+    if (audience_find(s, m->subject)) {
         for (size_t i = 0; i < a->found_count; i++)
-            tell(a->found[i], subject);
+            tell(a->found[i], m);
         return;
     }
     LIST_FOREACH (n, &s->consumer_list) {
-        tell(CONTAINER_OF(n, struct consumer, in_stream), subject);
+        tell(CONTAINER_OF(n, struct consumer, in_stream), m);
     }
     LIST_FOREACH (n, &s->locals) {
-        tell(CONTAINER_OF(n, struct consumer, in_stream), subject);
+        tell(CONTAINER_OF(n, struct consumer, in_stream), m);
     }
 }
 
@@ -308,7 +298,7 @@ stream_seq
 apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, int64_t ttl_ns)
 {
     struct stream_apply *apply = s->apply;
-    if ((apply->checks & CHECK_INTEREST) && !interest(s, m->subject)) {
+    if ((apply->checks & CHECK_INTEREST) && !retention_wanted(s, m->subject)) {
         stream_seq seq = stream_counts(s).last + 1;
         store_skip_to(s->store, seq);
         return seq;
@@ -317,7 +307,7 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
     if (m->time_ns == 0) m->time_ns = s->state->now_ns;
     int64_t age = age_clock_of(&s->state->age, m->time_ns);
     m->seq = store_append(s->store, m, owner);
-    tell_consumers(s, m->subject);
+    tell_consumers(s, m);
     if (apply->checks & CHECK_ACCOUNT) apply_counted(s, 0, store_msg_bytes(m));
     if (apply->checks & CHECK_AGE) apply_clock_due(s, apply_clock_after(age, s->config.max_age_ns));
     if (ttl_ns > 0) {
@@ -387,11 +377,13 @@ struct text apply_publish_subject(const struct stream *s, struct text subject, c
     return mapped.bytes != 0 ? mapped : subject;
 }
 
-void apply_publish_rollup(struct stream *s, struct text subject, stream_seq seq)
+/* Removes the subject's messages before seq. A subject with wildcards stands for all that it
+ * matches: that is how a client purges many keys. */
+static void rollup_subject(struct stream *s, struct text subject, stream_seq seq, bool stored)
 {
     stream_seq from = stream_counts(s).first;
     if (subject_is_literal(subject))
-        apply_publish_keep(s, subject, 1);
+        apply_publish_keep(s, subject, stored ? 1 : 0);
     else
         (void)apply_remove_matching(s, subject, &from, seq, UINT64_MAX);
 }
@@ -409,21 +401,27 @@ static bool replaces_all(struct stream *s, const struct command_publish *c)
 
 stream_seq apply_publish_take(struct stream *s, const struct command_publish *c, struct slice owner)
 {
-    struct store_msg m = {.subject = c->subject, .header = c->header, .body = c->body};
+    struct store_msg m = {
+        .subject = c->subject, .header = c->header, .body = c->body, .time_ns = c->time_ns};
+    if (c->flags & PUBLISH_UNSCHEDULE) apply_schedule_protect(s, c->subject);
     bool all = replaces_all(s, c);
     /* All older ones go. Before it comes they needn't be looked at, however many they are. */
     if (all && (s->apply->checks & (CHECK_INTEREST | CHECK_REPUBLISH)) == 0)
         apply_remove_below(s, stream_counts(s).last + 1);
     if (s->apply->checks & CHECK_COUNTER) owner = s->state->counter;
     stream_seq seq = apply_publish_store(s, &m, owner, c->flags & PUBLISH_TTL ? c->ttl_ns : 0);
-    remember_id(s, c->msg_id, seq);
-    if ((c->flags | s->apply->checks) == 0 || m.seq == 0) return seq;
-    if (c->flags & PUBLISH_SCHEDULE) apply_schedule_add(s, m.seq, c->due_ns);
+    apply_publish_remember(s, c->msg_id, seq, s->state->now_ns);
+    if ((c->flags | s->apply->checks) == 0) return seq;
+    /* A message that no consumer wants is not stored, but its rollup and purge take effect. */
+    bool stored = m.seq != 0;
+    if (!stored && state_level(s->state) < LEVEL_RETENTION) return seq;
+    if (stored && (c->flags & PUBLISH_SCHEDULE)) apply_schedule_add(s, seq, c->due_ns);
     if (c->flags & PUBLISH_UNSCHEDULE) apply_publish_keep(s, c->scheduler, 0);
-    if (all)
-        apply_remove_below(s, m.seq);
-    else if (c->flags & PUBLISH_ROLLUP_SUBJECT)
-        apply_publish_rollup(s, c->subject, m.seq);
+    if (all) {
+        apply_remove_below(s, seq);
+    } else if (c->flags & PUBLISH_ROLLUP_SUBJECT) {
+        rollup_subject(s, c->subject, seq, stored);
+    }
     apply_publish_trim(s, c->subject);
     return seq;
 }

@@ -6,6 +6,7 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/state/level.h"
+#include "store/state/retention.h"
 
 #define SCAN_MAX 4096
 
@@ -128,7 +129,7 @@ uint64_t apply_remove_below(struct stream *s, stream_seq seq)
     {
         bool waited = all && c->num_pending > 0 && !BUG_PURGE_NOT_COUNTED;
         if (waited) c->num_pending = 0;
-        if (consumer_settle_upto(c, seq - 1) > 0 || waited) apply_dirty_consumer(c);
+        if (consumer_removed_upto(c, seq - 1) || waited) apply_dirty_consumer(c);
     }
     s->apply->removed = true;
     apply_counted(s, before, bytes_if_counted(s));
@@ -165,39 +166,7 @@ uint64_t apply_remove_matching(struct stream *s,
     return count;
 }
 
-/* ---- retention by interest and by work ---- */
-
-static bool needed(struct stream *s, stream_seq seq, struct text subject)
-{
-    const struct audience *a = &s->apply->audience;
-    if (audience_find(s, subject)) {
-        for (size_t i = 0; i < a->found_count; i++)
-            if (!a->found[i]->local && consumer_needs(a->found[i], seq, subject)) return true;
-        return false;
-    }
-    FOREACH_CONSUMER(c, s, false)
-    {
-        if (consumer_needs(c, seq, subject)) return true;
-    }
-    return false;
-}
-
-static void release_of_interest(struct stream *s, stream_seq seq)
-{
-    struct store_msg m = {0};
-    if (subject_needed(s, seq)) {
-        int rc = store_get(s->store, seq, &s->state->cursor, &m);
-        apply_read(rc);
-        if (rc != 0) return;
-    }
-    if (!needed(s, seq, m.subject)) apply_remove(s, seq, NULL);
-}
-
-void apply_release(struct stream *s, stream_seq seq)
-{
-    if (s->config.retention == RETENTION_WORKQUEUE) apply_remove(s, seq, NULL);
-    if (s->config.retention == RETENTION_INTEREST) release_of_interest(s, seq);
-}
+/* ---- sweeps ---- */
 
 /* Is there a message of the subject too many? The oldest ones are met first. */
 static bool surplus(struct stream *s, struct text subject)
@@ -219,7 +188,6 @@ bool apply_sweep(struct stream *s)
     stream_seq from = apply->sweep_from;
     if (from == 0) return false;
     if (from < counts.first) from = counts.first;
-    bool interest = s->config.retention == RETENTION_INTEREST;
     stream_seq end = counts.last + 1;
     if (end > from + SWEEP_SPAN) end = from + SWEEP_SPAN;
     stream_seq next = end; /* of the next part */
@@ -233,10 +201,11 @@ bool apply_sweep(struct stream *s)
             if (state_level(s->state) >= LEVEL_SWEEP) next = rc == 0 ? m.seq : counts.last + 1;
             break;
         }
-        if (surplus(s, m.subject) || (interest && !needed(s, m.seq, m.subject)))
+        if (surplus(s, m.subject) || retention_obsolete(s, m.seq, m.subject))
             apply_remove(s, from - 1, NULL);
     }
     apply->sweep_from = next > counts.last ? 0 : next;
+    if (apply->sweep_from == 0) apply->held_from = 0;
     apply_dirty_stream(s);
     if (apply->sweep_from != 0) apply_clock_due(s, apply_clock_age(s->state));
     return true;
@@ -245,7 +214,7 @@ bool apply_sweep(struct stream *s)
 void apply_sweep_begin(struct stream *s)
 {
     struct store_counts counts = stream_counts(s);
-    if (s->config.retention == RETENTION_INTEREST && list_empty(&s->consumer_list)) {
+    if (s->config.retention == RETENTION_INTEREST && retention_unread(s)) {
         apply_remove_below(s, counts.last + 1);
         return;
     }

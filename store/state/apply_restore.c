@@ -16,6 +16,9 @@
 #include "store/state/level.h"
 #include "store/state/rows.h"
 
+/* From this level on a restore keeps message ids, given-up messages, the positions of sources and a
+ * consumer's start beyond the end. */
+#define LEVEL_RESTORE_ALL 4
 #define SEQ_END INT64_MAX /* numbers of a backup lie below it, so those that follow never wrap */
 
 /* What keeps the stream as it is until all is there. */
@@ -78,6 +81,15 @@ static bool subject_sound(struct text subject)
     return subject.bytes != 0 && subject.bytes <= LIMIT_SUBJECT_BYTES;
 }
 
+/* Rebuilds the duplicate window and the positions of sources from a restored message's headers. */
+static void restore_headers(struct stream *s, const struct store_msg *m)
+{
+    struct text id = header_find(m->header, "Nats-Msg-Id");
+    if (m->time_ns <= apply_clock_ago(s->state, s->config.duplicate_window_ns)) id.bytes = 0;
+    apply_publish_remember(s, id, m->seq, m->time_ns);
+    sources_restore(s, header_find(m->header, SOURCE_HEADER));
+}
+
 static int restore_message(struct apply *a, struct stream *s, struct reader r)
 {
     struct store_msg m = {.seq = reader_u64(&r), .time_ns = reader_i64(&r)};
@@ -95,6 +107,7 @@ static int restore_message(struct apply *a, struct stream *s, struct reader r)
     if (m.time_ns > a->state->now_ns) m.time_ns = a->state->now_ns;
     store_skip_to(s->store, m.seq - 1);
     apply_publish_store(s, &m, a->payload, ttl_ns);
+    if (state_level(a->state) >= LEVEL_RESTORE_ALL) restore_headers(s, &m);
     if (s->config.allow_msg_schedules && header_find(m.header, "Nats-Schedule").bytes != 0)
         apply_schedule_add(s, m.seq, SCHEDULE_UNKNOWN);
     a->result.count++;
@@ -116,7 +129,7 @@ static bool config_sound(const struct consumer *c)
     int rc = consumer_config_decode(json, NULL, &config, &error);
     if (rc == 0) consumer_config_free(&config);
     writer_free(&w);
-    return rc == 0;
+    return rc == 0 && consumer_config_level(&c->config) <= state_level(c->stream->state);
 }
 
 /* A client's bytes: numbers that contradict each other would trip checks later. */
@@ -131,6 +144,12 @@ static bool consumer_sound(const struct consumer *c)
         if (p->sseq > c->delivered.sseq || p->cseq > c->delivered.cseq || p->first_cseq > p->cseq)
             return false;
         if (p->first_cseq == 0 || p->time_ns < 0) return false;
+        if (given_up_find(&c->given_up, p->sseq) != NULL) return false;
+    }
+    for (size_t i = 0; i < c->given_up.run_count; i++) {
+        const struct given_up_run *run = &c->given_up.runs[i];
+        if (run->cseq > c->delivered.cseq || run->count - 1 > c->delivered.cseq - run->cseq)
+            return false;
     }
     return config_sound(c);
 }
@@ -140,7 +159,10 @@ static int restore_consumer(struct apply *a, struct stream *s, struct reader r)
     if (rows_get_consumer(s, &r, a->state->next_consumer) != 0)
         return apply_fail(a, JS_STREAM_RESTORE, "a consumer is malformed");
     struct consumer *c = CONTAINER_OF(s->consumer_list.head.prev, struct consumer, in_stream);
-    bool whole = reader_left(&r) == 0;
+    if (reader_left(&r) != 0 && state_level(a->state) >= LEVEL_RESTORE_ALL &&
+        given_up_load(&c->given_up, &r, c->delivered.sseq) != 0)
+        r.bad = true;
+    bool whole = !r.bad && reader_left(&r) == 0;
     if (whole) a->state->next_consumer++; /* else the next one gets this id, as it always did */
     /* The list of a consumer that begins with the last of each subject isn't in a backup: it goes
      * on behind what was delivered. */
@@ -202,8 +224,9 @@ static int consumers_fit(struct apply *a, const struct stream *s, const struct s
 {
     const struct account *account = s->apply->account;
     int64_t most = account->limits.max_consumers;
+    uint64_t counted = apply_consumer_counted(s);
     if ((to->max_consumers > 0 && s->consumers.count > (uint64_t)to->max_consumers) ||
-        (most >= 0 && s->consumers.count > 0 && account->consumers > (uint64_t)most))
+        (most >= 0 && s->consumers.count > 0 && counted > (uint64_t)most))
         return apply_refuse(a, JS_MAXIMUM_CONSUMERS_LIMIT);
     if (to->retention != RETENTION_WORKQUEUE) return 0;
     LIST_FOREACH (n, &s->consumer_list) {
@@ -213,13 +236,41 @@ static int consumers_fit(struct apply *a, const struct stream *s, const struct s
     return 0;
 }
 
+/* Forgets the given-up messages that the stream doesn't have. The work is bounded by the messages
+ * that it has, whatever the backup claims. */
+static void keep_stored(struct consumer *c)
+{
+    struct stream *s = c->stream;
+    struct given_up kept = {.changed = true};
+    if (c->given_up.count == 0) return;
+    for (size_t i = 0; i < c->given_up.run_count; i++) {
+        const struct given_up_run *run = &c->given_up.runs[i];
+        struct store_msg m;
+        stream_seq from = run->sseq;
+        while (from < run->sseq + run->count) {
+            int rc = store_next(s->store, &from, NULL, 0, UINT32_MAX, &s->state->cursor, &m);
+            apply_read(rc);
+            if (rc != 0 || m.seq >= run->sseq + run->count) break;
+            uint64_t cseq = run->cseq + (m.seq - run->sseq);
+            given_up_add(&kept, (struct given_up_run){m.seq, cseq, 1, run->deliveries});
+        }
+    }
+    given_up_clear(&c->given_up);
+    c->given_up = kept;
+    consumer_move_floor(c);
+}
+
 /* A stream in use lost messages while it was backed up, and bytes of a client may say anything: what
  * isn't there is neither pending nor delivered. */
 static void consumer_settle_missing(struct consumer *c)
 {
     stream_seq last = stream_counts(c->stream).last;
-    if (c->delivered.sseq > last) c->delivered.sseq = last;
-    if (c->ack_floor.sseq > last) c->ack_floor.sseq = last;
+    stream_seq end = last;
+    if (state_level(c->stream->state) >= LEVEL_RESTORE_ALL && c->config.opt_start_seq > last)
+        end = c->config.opt_start_seq - 1;
+    if (c->delivered.sseq > end) c->delivered.sseq = end;
+    if (c->ack_floor.sseq > end) c->ack_floor.sseq = end;
+    keep_stored(c);
     for (size_t i = c->pending_count; i > 0; i--) {
         stream_seq seq = c->pending[i - 1].sseq;
         if (!store_has(c->stream->store, seq)) (void)consumer_settle(c, seq);

@@ -15,6 +15,9 @@
 #include "store/state/fields.h"
 #include "store/state/header.h"
 
+/* From this level on, a message with Nats-Scheduler doesn't cancel a schedule on its subject. */
+#define LEVEL_FIRED 4
+
 void apply_schedule_add(struct stream *s, stream_seq seq, int64_t due_ns)
 {
     struct expiry *e = &s->apply->schedules;
@@ -31,6 +34,38 @@ bool apply_schedule_on(struct stream *s, struct text subject)
     if (rc == 0) rc = store_get(s->store, row.last, &s->state->cursor, &m);
     apply_read(rc);
     return rc != 0 || header_find(m.header, "Nats-Schedule").bytes != 0;
+}
+
+static bool has_header(struct stream *s, stream_seq seq, const char *name)
+{
+    struct store_msg m;
+    int rc = store_get(s->store, seq, &s->state->cursor, &m);
+    apply_read(rc);
+    return rc == 0 && header_find(m.header, name).bytes != 0;
+}
+
+/* Returns true if a client has published on the subject of the schedule stored at seq. The last
+ * message tells, because apply_schedule_protect handles every earlier one. */
+static bool cancelled(struct stream *s, struct text subject, stream_seq seq)
+{
+    struct store_subject row;
+    int rc = store_subject_get(s->store, subject, &row);
+    apply_read(rc);
+    if (rc != 0 || row.last == seq) return rc != 0;
+    return state_level(s->state) < LEVEL_FIRED || !has_header(s, row.last, "Nats-Scheduler");
+}
+
+/* The new message would hide a cancellation from `cancelled`, so that is carried out now. A
+ * schedule rolls up its subject, which makes it the subject's first message. */
+void apply_schedule_protect(struct stream *s, struct text subject)
+{
+    stream_seq first = 0;
+    if (state_level(s->state) < LEVEL_FIRED || !s->config.allow_msg_schedules) return;
+    int rc = store_subject_first(s->store, subject, &first);
+    apply_read(rc);
+    if (rc != 0 || !cancelled(s, subject, first) || !has_header(s, first, "Nats-Schedule")) return;
+    expiry_remove(&s->apply->schedules, first);
+    apply_dirty_stream(s);
 }
 
 /* ---- for the leader ---- */
@@ -166,8 +201,10 @@ static void firing_store(struct apply *a, struct stream *s, struct firing *f)
     if (c.ttl_ns != 0) c.flags |= PUBLISH_TTL;
     if (header_find(f->header, "Nats-Schedule-Rollup").bytes != 0)
         c.flags |= PUBLISH_ROLLUP_SUBJECT;
-    if (target.bytes != 0 && apply_publish_sizes(a, s, &c, &(struct publish_ahead){0}) == 0)
+    if (target.bytes != 0 && apply_publish_sizes(a, s, &c, &(struct publish_ahead){0}) == 0) {
+        apply_schedule_protect(s, c.subject);
         a->result.seq = apply_publish_take(s, &c, owner);
+    }
     a->result.error = JS_OK;
     slice_release(&owner);
 }
@@ -187,15 +224,16 @@ static const struct expiry_entry *first_living(struct stream *s)
     return first;
 }
 
-/* Whatever is published on its subject ends a schedule, also where messages before it stay. */
-static bool still_last(struct stream *s, stream_seq seq)
+static bool still_scheduled(struct stream *s, stream_seq seq)
 {
-    struct store_subject row;
     struct store_msg m;
     int rc = store_get(s->store, seq, &s->state->cursor, &m);
-    if (rc == 0) rc = store_subject_get(s->store, m.subject, &row);
     apply_read(rc);
-    return rc == 0 && row.last == seq;
+    if (rc != 0) return false;
+    struct slice copy = slice_copy(m.subject.at, m.subject.bytes);
+    bool over = cancelled(s, (struct text){.at = (const char *)copy.at, .bytes = copy.bytes}, seq);
+    slice_release(&copy);
+    return !over;
 }
 
 static void fire_one(struct apply *a, struct stream *s, const struct schedule_item *item)
@@ -206,7 +244,7 @@ static void fire_one(struct apply *a, struct stream *s, const struct schedule_it
     expiry_pop(&s->apply->schedules);
     apply_dirty_stream(s);
     a->result.count++;
-    if (!still_last(s, item->seq)) return;
+    if (!still_scheduled(s, item->seq)) return;
     if (!item->move) {
         int rc = store_get(s->store, item->seq, &s->state->cursor, &m);
         apply_read(rc);

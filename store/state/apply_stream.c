@@ -7,6 +7,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
 #include "store/state/level.h"
+#include "store/state/retention.h"
 #include "store/state/rows.h"
 #include "store/state/storage_limits.h"
 #include "store/state/stream_rules.h"
@@ -61,6 +62,8 @@ apply_stream_make(struct state *state, struct text account_name, struct stream_c
     uint32_t history = apply_stream_history(&s->config);
     s->store = store_stream_new(state->store, account->id, s->id, first, history);
     state_link_stream(state, s);
+    sources_attach_own(s);
+    sources_attach_readers(s);
     apply_dirty_stream(s);
     return s;
 }
@@ -169,6 +172,8 @@ void apply_stream_create(struct apply *a, struct reader fields)
                          "stream has no mirror but does have mirror direct");
     } else if (s != NULL) {
         a->stream = s->id;
+        /* The same request must still match a stream that it created at an earlier level. */
+        if (s->config.duplicate_window_ns != 0) stream_config_default_window(&config);
         if (stream_config_equal(&s->config, &config))
             a->result.stream = s;
         else
@@ -207,6 +212,7 @@ void apply_stream_change(struct stream *s, struct stream_config *config)
     int64_t per_subject = s->config.max_msgs_per_subject;
     bool was_limits = s->config.retention == RETENTION_LIMITS;
     stream_configure(s, config);
+    sources_attach_own(s);
     apply_dirty_stream(s);
     bool less = s->config.max_msgs_per_subject > 0 &&
                 (per_subject <= 0 || s->config.max_msgs_per_subject < per_subject);
@@ -250,7 +256,12 @@ void apply_stream_update(struct apply *a, struct reader fields)
         (void)apply_fail(a, JS_STREAM_RESTORE, "the stream is being restored");
     } else if (check_update(a, s, &config) == 0) {
         a->stream = s->id;
+        bool was_limits = s->config.retention == RETENTION_LIMITS;
         apply_stream_change(s, &config);
+        /* Not in apply_stream_change: a backup without consumers keeps its messages. */
+        if (was_limits && s->config.retention == RETENTION_INTEREST &&
+            list_empty(&s->consumer_list) && state_level(a->state) >= LEVEL_RETENTION)
+            apply_sweep_begin(s);
         a->result.stream = s;
         WATCH(a->state, stream_updated, s);
     }
@@ -264,6 +275,7 @@ void apply_stream_drop(struct state *state, struct stream *s)
     while (!list_empty(&s->consumer_list))
         apply_consumer_drop(
             state, CONTAINER_OF(list_first(&s->consumer_list), struct consumer, in_stream));
+    sources_leave(s);
     WATCH(state, stream_deleted, s);
     while (!list_empty(&s->locals)) /* their owner has let go of them by now, or they are its own */
         list_pop_front(&s->locals);
@@ -306,28 +318,44 @@ static stream_seq keep_from(struct stream *s, uint64_t keep)
     return low;
 }
 
-/* Behind what is gone; who waits for nothing has nothing to ack there either. */
+/* Moves a consumer past purged messages, up to and including `to`. */
 static void jump(struct consumer *c, stream_seq to)
 {
+    uint32_t level = state_level(c->stream->state);
+    if (level < LEVEL_CONSUMERS && !c->local && c->delivered.sseq >= to) return;
     consumer_skip(c, to);
-    if (c->pending_count != 0 || state_level(c->stream->state) < LEVEL_PURGE) return;
-    c->ack_floor.cseq = c->delivered.cseq;
-    c->ack_floor.sseq = c->delivered.sseq;
+    if (level >= LEVEL_CONSUMERS || (level >= LEVEL_PURGE && c->pending_count == 0))
+        consumer_move_floor(c);
+    apply_dirty_consumer(c);
 }
 
-/* A purge moves every consumer, also those that had pending messages there. */
-static void consumers_jump(struct stream *s)
+/* Returns true if every message that the consumer wants matches the filter. */
+static bool consumer_within(const struct consumer *c, struct text filter)
+{
+    for (size_t i = 0; i < c->config.filter_count; i++) {
+        if (!subject_subset(c->config.filters[i], filter)) return false;
+    }
+    return c->config.filter_count != 0;
+}
+
+/* Moves every consumer to the stream's first message. A consumer within the filter of a purge moves
+ * to `kept`, since no matching message is left before it. */
+static void consumers_jump_within(struct stream *s, struct text filter, stream_seq kept)
 {
     stream_seq first = stream_counts(s).first;
-    LIST_FOREACH (n, &s->consumer_list) {
-        struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
-        if (c->delivered.sseq + 1 >= first) continue;
-        jump(c, first - 1);
-        apply_dirty_consumer(c);
+    struct list *lists[] = {&s->consumer_list, &s->locals};
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
+        LIST_FOREACH (n, lists[i]) {
+            struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
+            bool within = kept > first && !consumer_counting(c) && consumer_within(c, filter);
+            jump(c, (within ? kept : first) - 1);
+        }
     }
-    LIST_FOREACH (n, &s->locals) {
-        jump(CONTAINER_OF(n, struct consumer, in_stream), first - 1);
-    }
+}
+
+static void consumers_jump(struct stream *s)
+{
+    consumers_jump_within(s, (struct text){0}, 0);
 }
 
 /* One part of a purge: so many sequences are passed, so many messages go, and the rest is left for
@@ -356,6 +384,21 @@ static stream_seq purge_on_from(struct stream *s, struct text filter, stream_seq
     return rc == 0 ? m.seq : from;
 }
 
+/* Returns a sequence before which no message matches the filter, given that none does before `from`.
+ * The result is the same on every replica. */
+static stream_seq purge_kept(struct stream *s, struct text filter, stream_seq from)
+{
+    struct store_msg m;
+    stream_seq end = stream_counts(s).last + 1;
+    if (end > from + PURGE_MAX) end = from + PURGE_MAX;
+    int rc = E_AGAIN;
+    while (rc == E_AGAIN && from < end) {
+        rc = store_next(s->store, &from, &filter, 1, PURGE_MAX, &s->state->cursor, &m);
+    }
+    apply_read(rc == E_AGAIN ? 0 : rc);
+    return rc == 0 && m.seq < end ? m.seq : end;
+}
+
 static void
 purge_filtered(struct apply *a, struct stream *s, struct text filter, struct apply_rest rest)
 {
@@ -367,6 +410,10 @@ purge_filtered(struct apply *a, struct stream *s, struct text filter, struct app
     uint64_t count = apply_remove_matching(s, filter, &rest.from, below, max);
     a->result.count = count;
     rest.left -= count;
+    /* Unless `max` ended the scan, where it stopped depends on this replica's blocks. */
+    stream_seq done = count == max ? rest.from : below;
+    if (state_level(s->state) >= LEVEL_CONSUMERS)
+        consumers_jump_within(s, filter, purge_kept(s, filter, done));
     if (rest.from < rest.below && rest.left > 0) rest.from = purge_on_from(s, filter, rest.from);
     if (rest.from < rest.below && rest.left > 0) a->result.rest = rest;
 }

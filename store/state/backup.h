@@ -1,7 +1,8 @@
 /* backup.h - a stream as bytes outside of the store: what a snapshot sends and a restore brings.
  *
  *   backup: "GNTB", u32 version (1), then records: u8 kind, u32 bytes, that many bytes
- *   consumer  as its row (rows.c), behind the row's format byte
+ *   consumer  as its row (rows.c), after the row's format byte; then its given-up messages
+ *             (given_up.h), if it has any
  *   message   u64 seq, i64 time, text16 subject, text32 header, text32 body; seqs ascend
  *   end       u64 last sequence of the stream, u64 messages before
  *

@@ -21,6 +21,8 @@
 #define SCAN_MAX 1000 /* messages that one consumer_next looks at */
 #define PENDING_MIN 16
 
+static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns);
+
 struct consumer *consumer_new(struct stream *s, struct consumer_config *config, int64_t now_ns)
 {
     struct consumer *c = check_alloc(sizeof *c);
@@ -37,6 +39,7 @@ void consumer_free(struct consumer *c)
     if (c == NULL) return;
     consumer_config_free(&c->config);
     free(c->pending_base);
+    given_up_clear(&c->given_up);
     free(c->last_per_subject);
     latest_free(c->latest);
     free(c);
@@ -107,6 +110,18 @@ static int last_match(struct consumer *c, stream_seq *best)
     return rc;
 }
 
+/* Returns the sequence at which the consumer starts when it is asked to start at `seq`.
+ * Ordered consumers and watchers start at the end instead of beyond it: a recreated bucket counts
+ * from 1 again, and a watcher that resumed at its old sequence would stay silent. */
+static stream_seq start_at(const struct consumer *c, stream_seq seq)
+{
+    stream_seq limit = INT64_MAX;
+    bool watcher = c->config.durable_name.bytes == 0 && c->config.ack_policy == ACK_POLICY_NONE;
+    if (watcher || c->local || state_level(c->stream->state) < LEVEL_CONSUMERS)
+        limit = store_stream_counts(c->stream->store).last + 1;
+    return seq < limit ? seq : limit;
+}
+
 /* The sequence before the first one it may deliver. */
 static int start_before(struct consumer *c, struct store_counts counts, stream_seq *out)
 {
@@ -127,10 +142,7 @@ static int start_before(struct consumer *c, struct store_counts counts, stream_s
         if (start == 0) start = counts.last + 1;
         break;
     case DELIVER_BY_START_SEQUENCE:
-        start = c->config.opt_start_seq;
-        /* A start beyond the end is drawn back to it: a bucket that was made anew counts from 1
-         * again, and a watcher that resumes at its old sequence would stay silent for ever. */
-        if (start > counts.last + 1) start = counts.last + 1;
+        start = start_at(c, c->config.opt_start_seq);
         break;
     case DELIVER_BY_START_TIME:
         rc = store_seq_at(c->stream->store, c->config.opt_start_time_ns, &start);
@@ -255,12 +267,13 @@ static void reset_list(struct consumer *c)
 
 int consumer_reset(struct consumer *c, stream_seq seq, const char **why)
 {
-    stream_seq end = store_stream_counts(c->stream->store).last + 1;
     int rc = seq == 0 ? 0 : reset_allowed(c, seq, why);
     if (rc != 0) return rc;
     list_whole(c);
     if (seq == 0) seq = c->ack_floor.sseq + 1;
-    if (seq > end) seq = end; /* as a start beyond the end */
+    seq = start_at(c, seq);
+    if (c->resume != 0) revive_below(c, UINT64_MAX, 0); /* for reset_list */
+    given_up_clear(&c->given_up);
     reset_list(c);
     c->delivered.cseq = c->ack_floor.cseq = 0;
     c->delivered.sseq = c->ack_floor.sseq = seq - 1;
@@ -421,7 +434,7 @@ static void pending_cut(struct consumer *c, size_t at)
     if (c->pending_count == 0) c->pending = c->pending_base;
 }
 
-static void move_floor(struct consumer *c, stream_seq settled)
+void consumer_move_floor(struct consumer *c)
 {
     uint64_t cseq = c->delivered.cseq;
     stream_seq sseq = c->delivered.sseq;
@@ -429,19 +442,28 @@ static void move_floor(struct consumer *c, stream_seq settled)
         cseq = c->pending[0].first_cseq - 1;
         sseq = c->pending[0].sseq - 1;
     }
-    if (BUG_ACK_FLOOR_BACK) {
-        c->ack_floor.sseq = settled;
-        return;
+    if (c->given_up.count > 0 && c->given_up.runs[0].sseq <= sseq) {
+        cseq = c->given_up.runs[0].cseq - 1;
+        sseq = c->given_up.runs[0].sseq - 1;
     }
     if (cseq > c->ack_floor.cseq) c->ack_floor.cseq = cseq;
     if (sseq > c->ack_floor.sseq) c->ack_floor.sseq = sseq;
 }
 
+static void move_floor(struct consumer *c, stream_seq settled)
+{
+    consumer_move_floor(c);
+    if (BUG_ACK_FLOOR_BACK) c->ack_floor.sseq = settled;
+}
+
 bool consumer_settle(struct consumer *c, stream_seq sseq)
 {
     size_t at = pending_index(c, sseq);
-    if (at == c->pending_count) return false;
-    pending_cut(c, at);
+    if (at < c->pending_count) {
+        pending_cut(c, at);
+    } else if (c->given_up.count == 0 || !given_up_remove(&c->given_up, sseq)) {
+        return false;
+    }
     move_floor(c, sseq);
     return true;
 }
@@ -459,6 +481,63 @@ size_t consumer_settle_upto(struct consumer *c, stream_seq sseq)
     if (c->pending_count == 0) c->pending = c->pending_base;
     move_floor(c, sseq);
     return count;
+}
+
+void consumer_expire_pending(struct consumer *c, int64_t now_ns)
+{
+    for (size_t i = 0; i < c->pending_count; i++) {
+        c->pending[i].time_ns = now_ns;
+        c->pending[i].delay_ns = 0;
+    }
+}
+
+/* ---- max_deliver ---- */
+
+bool consumer_give_up(struct consumer *c, stream_seq sseq)
+{
+    size_t at = pending_index(c, sseq);
+    if (at == c->pending_count) return false;
+    const struct consumer_pending *p = &c->pending[at];
+    given_up_add(&c->given_up, (struct given_up_run){sseq, p->first_cseq, 1, p->deliveries});
+    pending_cut(c, at);
+    return true;
+}
+
+/* Merges the given-up messages with fewer than `deliveries` deliveries into pending. */
+static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns)
+{
+    struct given_up back = {0};
+    given_up_split(&c->given_up, deliveries, &back);
+    if (back.count == 0) return;
+    struct consumer_pending *all = check_alloc((c->pending_count + back.count) * sizeof *all);
+    size_t count = 0;
+    size_t old = 0;
+    for (const struct given_up_run *run = back.runs; run < back.runs + back.run_count; run++) {
+        while (old < c->pending_count && c->pending[old].sseq < run->sseq) {
+            all[count++] = c->pending[old++];
+        }
+        for (uint64_t i = 0; i < run->count; i++) {
+            all[count++] = (struct consumer_pending){.sseq = run->sseq + i,
+                                                     .cseq = run->cseq + i,
+                                                     .first_cseq = run->cseq + i,
+                                                     .deliveries = run->deliveries,
+                                                     .time_ns = now_ns};
+        }
+        if (run->deliveries > 1) c->redelivered += run->count;
+    }
+    while (old < c->pending_count) {
+        all[count++] = c->pending[old++];
+    }
+    free(c->pending_base);
+    c->pending = c->pending_base = all;
+    c->pending_count = c->pending_max = count;
+    given_up_clear(&back);
+}
+
+void consumer_revive(struct consumer *c, int64_t now_ns)
+{
+    int64_t max = c->config.max_deliver;
+    revive_below(c, max > 0 ? (uint64_t)max : UINT64_MAX, now_ns);
 }
 
 /* ---- deliveries ---- */
@@ -502,6 +581,8 @@ void consumer_skip(struct consumer *c, stream_seq to)
 {
     if (to <= c->delivered.sseq) return;
     c->delivered.sseq = to;
+    bool acks = c->config.ack_policy != ACK_POLICY_NONE;
+    if (!acks && state_level(c->stream->state) >= LEVEL_CONSUMERS) c->ack_floor.sseq = to;
     pass_list(c);
 }
 
@@ -532,7 +613,8 @@ static bool listed(const struct consumer *c, stream_seq sseq)
 
 bool consumer_needs(struct consumer *c, stream_seq sseq, struct text subject)
 {
-    if (sseq <= c->delivered.sseq) return consumer_find(c, sseq) != NULL;
+    if (sseq <= c->delivered.sseq)
+        return consumer_find(c, sseq) != NULL || given_up_find(&c->given_up, sseq) != NULL;
     if (sseq <= c->resume && !listed(c, sseq)) return false;
     return consumer_matches(c, subject); /* also what is listed: the filters may have changed */
 }
@@ -547,11 +629,18 @@ bool consumer_needs_subject(const struct consumer *c, stream_seq sseq)
     return c->config.filter_count > 0 && (sseq > c->delivered.sseq || uncounted(c, sseq));
 }
 
-bool consumer_appended(struct consumer *c, struct text subject)
+bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject)
 {
-    if (!consumer_matches(c, subject)) return false;
+    if (sseq <= c->delivered.sseq || !consumer_matches(c, subject)) return false;
     c->num_pending++;
     return true;
+}
+
+bool consumer_removed_upto(struct consumer *c, stream_seq sseq)
+{
+    bool given_up = given_up_remove_upto(&c->given_up, sseq);
+    if (given_up) consumer_move_floor(c);
+    return consumer_settle_upto(c, sseq) > 0 || given_up;
 }
 
 bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject)

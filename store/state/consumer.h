@@ -9,7 +9,13 @@
 #include "store/base/list.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
+#include "store/state/given_up.h"
 #include "store/state/stream.h"
+
+/* From this level on a start beyond the end is honoured, filters may overlap in part, a push
+ * consumer that moves redelivers at once, positions skip purged messages, and an account's
+ * max_consumers applies to each stream. */
+#define LEVEL_CONSUMERS 4
 
 enum deliver_policy {
     DELIVER_ALL,
@@ -94,6 +100,7 @@ struct consumer {
     size_t pending_count, pending_max;
     struct consumer_pending
         *pending_base; /* where the array was allocated; pending moves through it */
+    struct given_up given_up;
     stream_seq
         *last_per_subject; /* still to be delivered before live messages, ascending; then resume */
     size_t last_count, last_at;
@@ -117,6 +124,8 @@ NODISCARD int consumer_config_decode(struct text json,
                                      struct consumer_config *out,
                                      struct config_error *error);
 NODISCARD int consumer_config_read(struct text json, struct consumer_config *out);
+/* Returns the feature level that every node must speak to accept this config. */
+uint8_t consumer_config_level(const struct consumer_config *c);
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key);
 void consumer_config_show(const struct consumer_config *c,
                           struct json_out *j,
@@ -189,16 +198,25 @@ uint64_t consumer_redeliver(struct consumer *c, struct consumer_pending *p, int6
 /* Takes back a delivery of it that nobody got. */
 void consumer_undeliver(struct consumer *c, struct consumer_pending *p);
 struct consumer_pending *consumer_find(struct consumer *c, stream_seq sseq); /* NULL: not pending */
-/* Was acked, given up or left the stream: leaves pending, moves the floor. True if it was pending.
- */
+/* Forgets a message that was acked or removed, and moves the ack floor. Returns true if the message
+ * was pending or given up. */
 bool consumer_settle(struct consumer *c, stream_seq sseq);
-/* The same for all up to sseq; how many were pending. */
+/* Forgets the pending messages up to sseq and returns how many there were. Given-up ones stay. */
 size_t consumer_settle_upto(struct consumer *c, stream_seq sseq);
-/* Does it still want this message: not delivered yet, or pending? */
+/* Stops delivering a pending message that reached max_deliver. Returns false if it isn't pending. */
+bool consumer_give_up(struct consumer *c, stream_seq sseq);
+/* Makes the given-up messages that are below max_deliver again pending and due at once. */
+void consumer_revive(struct consumer *c, int64_t now_ns);
+/* Makes every pending message due at once. */
+void consumer_expire_pending(struct consumer *c, int64_t now_ns);
+/* Moves the ack floor up to the first message that is pending or given up, or else to delivered. */
+void consumer_move_floor(struct consumer *c);
+/* Returns true if the message is undelivered and matches, is pending, or was given up. */
 bool consumer_needs(struct consumer *c, stream_seq sseq, struct text subject);
 /* Would consumer_removed need the subject to count right? */
 bool consumer_needs_subject(const struct consumer *c, stream_seq sseq);
 /* Accounting for a message that was appended to or removed from the stream (settled, if it was
  * pending). True when the consumer changed. */
-bool consumer_appended(struct consumer *c, struct text subject);
+bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject);
+bool consumer_removed_upto(struct consumer *c, stream_seq sseq); /* leaves num_pending alone */
 bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject);

@@ -167,9 +167,8 @@ static bool filter_invalid(const struct consumer_config *c, const struct stream_
 }
 static bool filters_overlap(const struct consumer_config *c, const struct stream_config *s)
 {
-    size_t which, before;
     (void)s;
-    return subject_overlap_among(c->filters, c->filter_count, &which, &before);
+    return fields_filter_inside_another(c->filters, c->filter_count);
 }
 static bool group_empty(const struct consumer_config *c, const struct stream_config *s)
 {
@@ -400,6 +399,11 @@ int consumer_config_decode(struct text json,
     }
     if (rc != 0) consumer_config_free(out);
     return rc;
+}
+
+uint8_t consumer_config_level(const struct consumer_config *c)
+{
+    return fields_filters_overlap(c->filters, c->filter_count) ? LEVEL_CONSUMERS : 1;
 }
 
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key)

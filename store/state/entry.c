@@ -146,7 +146,7 @@ void entry_put_msg_delete(struct writer *w, const struct command_msg_delete *c)
 
 void entry_put_consumer(struct writer *w, const struct command_consumer *c)
 {
-    size_t at = begin(w, COMMAND_CONSUMER_CREATE);
+    size_t at = begin_of_level(w, COMMAND_CONSUMER_CREATE, c->level);
     writer_varint(w, c->stream);
     writer_u8(w, c->action);
     writer_u8(w, c->deliver_interest);

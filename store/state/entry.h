@@ -76,6 +76,7 @@ struct command_publish {
     uint64_t expect_seq, expect_subject_seq;
     int64_t ttl_ns; /* -1: never */
     int64_t due_ns; /* entry time */
+    int64_t time_ns; /* not encoded: a mirrored message's own timestamp; 0: the entry's */
 };
 #define ENTRY_ATOMIC_HEAD_BYTES 27 /* of the command, at most */
 /* Also a run. */
@@ -116,6 +117,7 @@ struct command_consumer {
     uint32_t seen; /* consumer of that name that deliver_interest speaks of; 0: the proposer knew
                       none, and one that is there when this is applied was created a moment ago: it
                       counts as having interest */
+    uint8_t level; /* that its config needs; only for the encoder */
 };
 struct command_consumer_delete {
     uint32_t stream, consumer;

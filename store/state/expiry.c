@@ -69,6 +69,15 @@ void expiry_pop(struct expiry *e)
     leave(e, 0);
 }
 
+void expiry_remove(struct expiry *e, stream_seq seq)
+{
+    for (size_t at = 0; at < e->count; at++) {
+        if (e->heap[at].seq != seq) continue;
+        leave(e, at);
+        return;
+    }
+}
+
 void expiry_sweep(struct expiry *e, bool (*lives)(void *ctx, stream_seq seq), void *ctx)
 {
     for (int i = 0; i < 2 && e->count > 0; i++) {

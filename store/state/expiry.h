@@ -31,6 +31,8 @@ static inline const struct expiry_entry *expiry_first(const struct expiry *e)
     return e->count == 0 ? NULL : &e->heap[0];
 }
 void expiry_pop(struct expiry *e);
+/* Removes the entry of this message, if there is one. Scans all entries. */
+void expiry_remove(struct expiry *e, stream_seq seq);
 /* Looks at two entries; those whose message is gone leave. Called with each one added, so that of
  * an expiry that outlives its messages (a key that is overwritten) at most half is dead. Which ones
  * went is this node's own affair: no outcome may depend on it. */

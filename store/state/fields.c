@@ -13,9 +13,12 @@
 #include "store/base/err.h"
 #include "store/base/json_in.h"
 #include "store/base/limits.h"
+#include "store/base/subject_match.h"
 #include "store/state/js_errors.h"
 
 #define RESERVED_PREFIX "_nats."
+/* A longer list of filters may not overlap at all: comparing all pairs would stall the loop. */
+#define OVERLAPPING_MAX 256
 
 static void *place(const void *config, size_t at)
 {
@@ -572,6 +575,25 @@ bool fields_subject_valid(struct text subject)
         first = false;
     }
     return !first;
+}
+
+bool fields_filters_overlap(const struct text *filters, size_t count)
+{
+    size_t which = 0;
+    size_t before = 0;
+    return subject_overlap_among(filters, count, &which, &before);
+}
+
+bool fields_filter_inside_another(const struct text *filters, size_t count)
+{
+    if (!fields_filters_overlap(filters, count)) return false;
+    if (count > OVERLAPPING_MAX) return true;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < count; k++) {
+            if (i != k && subject_subset(filters[i], filters[k])) return true;
+        }
+    }
+    return false;
 }
 
 bool fields_name_valid(struct text name)

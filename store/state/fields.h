@@ -88,6 +88,10 @@ int fields_fail(struct config_error *error, int code, const char *fmt, ...) PRIN
 int fields_fail_code(struct config_error *error, int code, const char *detail);
 /* Its tokens, and its length: whatever a config names must fit where subjects go. */
 bool fields_subject_valid(struct text subject);
+/* Returns true if one filter matches everything that another one matches. */
+bool fields_filter_inside_another(const struct text *filters, size_t count);
+/* Returns true if some subject matches two of the filters. */
+bool fields_filters_overlap(const struct text *filters, size_t count);
 /* No dot, wildcard or white space, not empty. */
 bool fields_name_valid(struct text name);
 bool fields_has_separator(struct text name); /* / or \ */

@@ -9,13 +9,14 @@
  *   a u32 account                text16 name, 7 x i64 and u8 limits
  *   s u32 stream                 u32 account, i64 created, u64 age_from, u64 dedup head, text32 last msg id,
  *                                text32 config, per source u32 origin, u64 seq, i64 active, u8 restoring,
- *                                u64 sweep_from
+ *                                u64 sweep_from; level 4: u64 held_from, sources.h
  *   c u32 stream u32 consumer    i64 created; delivered and floor as u64 cseq, u64 sseq, i64 last;
  *                                u64 num pending, u64 resume, u64 list entries passed, u8 has list, pending,
  *                                text32 config, u16 changes of filters, while it is counted (level 2) u64 from,
  *                                u64 to of what isn't yet; pending: u32 count, each varint distance
  *                                of sseq, cseq, first_cseq, deliveries (0: level 3), i64 time, i64 delay
  *   l u32 stream u32 consumer    u32 count, varint distances: last_per_subject, written when it changes
+ *   u u32 stream u32 consumer    level 4: given_up.h, written when it changes
  *   d u32 stream u64 chunk       dedup.c
  *   x u32 stream i64 due u64 seq nothing: a message with a TTL, due on the age clock
  *   t u32 stream i64 due u64 seq nothing: a message that is a schedule, due as entries' time
@@ -239,6 +240,10 @@ static void save_stream(struct save *v, struct stream *s)
     }
     writer_u8(w, apply->restoring);
     writer_u64(w, apply->sweep_from);
+    if (state_level(s->state) >= LEVEL_SOURCES) {
+        writer_u64(w, apply->held_from);
+        sources_save(s, w);
+    }
     put(v, k);
 }
 
@@ -297,8 +302,22 @@ void rows_put_consumer(struct writer *w, const struct consumer *c)
     writer_u16(w, c->refiltered);
 }
 
+static void save_given_up(struct save *v, struct consumer *c)
+{
+    struct key k = key_consumer('u', c);
+    if (!c->given_up.changed) return;
+    c->given_up.changed = false;
+    if (c->given_up.count == 0) {
+        store_del(v->state->store, key_text(&k));
+        return;
+    }
+    given_up_save(&c->given_up, begin(v));
+    put(v, k);
+}
+
 static void save_consumer(struct save *v, struct consumer *c)
 {
+    save_given_up(v, c);
     save_list(v, c);
     if (c->list_saved && c->last_count == 0) {
         struct key list = key_consumer('l', c);
@@ -369,4 +388,5 @@ void rows_drop_consumer(struct consumer *c)
 {
     gone(c->stream->state, key_consumer('c', c));
     if (c->list_saved) gone(c->stream->state, key_consumer('l', c));
+    if (c->given_up.count != 0 || c->given_up.changed) gone(c->stream->state, key_consumer('u', c));
 }

@@ -132,6 +132,10 @@ static int load_stream(struct state *s, struct text key, struct reader *r)
     }
     stream->apply->restoring = reader_left(r) > 0 && reader_u8(r) == 1;
     stream->apply->sweep_from = reader_left(r) > 0 ? reader_u64(r) : 0;
+    if (reader_left(r) > 0) {
+        stream->apply->held_from = reader_u64(r);
+        sources_load(stream, r);
+    }
     state_link_stream(s, stream);
     return 0;
 }
@@ -244,6 +248,15 @@ static int load_list(struct state *s, struct text key, struct reader *r)
     return 0;
 }
 
+static int load_given_up(struct state *s, struct text key, struct reader *r)
+{
+    struct consumer *c = state_consumer_by_id(s, (uint32_t)key_number(key, 5, 4));
+    if (c == NULL) return E_CORRUPT;
+    int rc = given_up_load(&c->given_up, r, c->delivered.sseq);
+    c->given_up.changed = false;
+    return rc;
+}
+
 /* Each refers only to rows above it. */
 static const struct table tables[] = {
     {"v", "level", 1, load_level},          {"m", "storage limits", 1, load_limits},
@@ -251,7 +264,7 @@ static const struct table tables[] = {
     {"o", "origin", 9, load_origin},        {"s", "stream", 5, load_stream},
     {"d", "message ids", 13, load_chunk},   {"x", "expiry", 21, load_expiry},
     {"t", "schedule", 21, load_expiry},     {"c", "consumer", 9, load_consumer},
-    {"l", "consumer's list", 9, load_list},
+    {"l", "consumer's list", 9, load_list}, {"u", "consumer's given-up messages", 9, load_given_up},
 };
 
 static void visit(void *ctx, struct text key, struct text value)
@@ -300,7 +313,9 @@ int rows_load(struct state *s)
     if (load.rc != 0) return load.rc;
     struct stream *stream;
     storage_limits_recount(s);
-    for (size_t at = 0; (stream = map_next(&s->streams, &at)) != NULL;)
+    for (size_t at = 0; (stream = map_next(&s->streams, &at)) != NULL;) {
+        sources_link(stream);
         if (may_be_due(stream)) apply_clock_due(stream, INT64_MIN);
+    }
     return 0;
 }

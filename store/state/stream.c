@@ -30,6 +30,7 @@ struct stream *stream_new(struct state *state,
     map_init(&s->consumers, 0, consumer_name);
     list_init(&s->consumer_list);
     list_init(&s->locals);
+    list_init(&s->apply->readers);
     dedup_init(&s->apply->dedup);
     stream_configure(s, config);
     return s;
@@ -44,7 +45,7 @@ void stream_free(struct stream *s)
     expiry_free(&s->apply->expiry);
     expiry_free(&s->apply->schedules);
     free(s->apply->last_msg_id);
-    apply_copy_free(s->apply);
+    sources_free(s);
     transform_free(s->apply->transform);
     transform_free(s->apply->republish);
     free(s->apply);
@@ -78,7 +79,7 @@ void stream_configure(struct stream *s, struct stream_config *config)
     struct stream_config was = s->config;
     s->config = *config;
     *config = (struct stream_config){0};
-    apply_copy_configure(s, &was);
+    sources_configure(s);
     stream_config_free(&was);
     compile(s);
     const struct stream_config *c = &s->config;

@@ -83,7 +83,10 @@ struct stream {
 struct stream_source_info {
     const struct stream_source *config;
     bool found; /* there is a stream of that name */
-    uint64_t lag;
+    bool due;   /* a copy command has work to do */
+    bool recreated; /* the origin reuses sequences that this mirror has already */
+    int error;      /* enum js_error: why the consumer that the source names can't be used */
+    uint64_t lag, missed; /* missed: messages that a mirror skipped because of `recreated` */
     int64_t active_ns; /* when something was copied last; 0: never */
 };
 size_t stream_source_count(const struct stream *s); /* mirror and sources */
@@ -121,6 +124,9 @@ void stream_config_show(const struct stream_config *c,
                         const char *key,
                         const char *version,
                         int level);
+/* Gives a stream with subjects but no duplicate window the default window. Decoding does that
+ * unless the stream has sources; before feature level 4 those streams got the window too. */
+void stream_config_default_window(struct stream_config *c);
 /* What sealing implies; for an update whose config is sealed, before anything compares it. */
 void stream_config_seal(struct stream_config *c);
 bool stream_config_equal(const struct stream_config *a, const struct stream_config *b);

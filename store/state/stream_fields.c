@@ -110,6 +110,13 @@ static const struct fields stream_table = {stream_rows, JS_STREAM_INVALID_CONFIG
 
 /* ---- defaults that depend on other fields ---- */
 
+void stream_config_default_window(struct stream_config *c)
+{
+    if (c->duplicate_window_ns != 0 || c->subject_count == 0) return;
+    bool aged = c->max_age_ns > 0 && c->max_age_ns < WINDOW_NS;
+    c->duplicate_window_ns = aged ? c->max_age_ns : WINDOW_NS;
+}
+
 static void set_defaults(struct stream_config *c)
 {
     if (c->subject_count == 0 && c->mirror_count == 0 && c->source_count == 0) {
@@ -117,9 +124,8 @@ static void set_defaults(struct stream_config *c)
         c->subjects[0] = c->name;
         c->subject_count = 1;
     }
-    if (c->duplicate_window_ns == 0 && c->subject_count != 0)
-        c->duplicate_window_ns =
-            c->max_age_ns > 0 && c->max_age_ns < WINDOW_NS ? c->max_age_ns : WINDOW_NS;
+    /* Sources may bring the same id twice on purpose. */
+    if (c->source_count == 0) stream_config_default_window(c);
     /* A schedule takes the place of the one before on its subject, a marker that of all there. */
     bool rolls_up = c->allow_msg_schedules || c->subject_delete_marker_ttl_ns > 0;
     if (rolls_up && !c->allow_rollup_hdrs) {
@@ -153,8 +159,7 @@ RULE(age_negative, c->max_age_ns < 0)
 RULE(age_short, c->max_age_ns > 0 && c->max_age_ns < SPAN_NS_MIN)
 RULE(window_negative, c->duplicate_window_ns < 0)
 RULE(window_long, c->max_age_ns > 0 && c->duplicate_window_ns > c->max_age_ns)
-RULE(window_short,
-     c->duplicate_window_ns < SPAN_NS_MIN && (c->duplicate_window_ns != 0 || c->subject_count != 0))
+RULE(window_short, c->duplicate_window_ns > 0 && c->duplicate_window_ns < SPAN_NS_MIN)
 RULE(rollup_denied, c->deny_purge && c->allow_rollup_hdrs)
 RULE(per_subject_policy, c->discard_new_per_subject && c->discard != DISCARD_NEW)
 RULE(per_subject_limit, c->discard_new_per_subject && c->max_msgs_per_subject <= 0)

@@ -5,12 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
 #include "store/state/fields.h"
 #include "store/state/js_errors.h"
 #include "store/state/level.h"
+#include "store/state/sources.h"
 #include "store/state/transform.h"
 
 #define TRANSFORMS_MAX 5000 /* of one source; each is compared with all others */
@@ -45,17 +49,18 @@ static int check_transform(const struct stream_transform *t,
     return 0;
 }
 
-/* The first whose source overlaps one before it; SIZE_MAX: none. */
-static size_t transforms_overlap(const struct stream_source *s)
+/* Applies a test to the filters of a source's transforms. */
+static bool transform_filters(const struct stream_source *s,
+                              bool (*test)(const struct text *filters, size_t count))
 {
-    size_t which, before;
-    if (s->transform_count < 2) return SIZE_MAX;
+    if (s->transform_count < 2) return false;
     struct text *all = check_alloc(s->transform_count * sizeof *all);
-    for (size_t i = 0; i < s->transform_count; i++)
+    for (size_t i = 0; i < s->transform_count; i++) {
         all[i] = s->transforms[i].src;
-    bool found = subject_overlap_among(all, s->transform_count, &which, &before);
+    }
+    bool found = test(all, s->transform_count);
     free(all);
-    return found ? which : SIZE_MAX;
+    return found;
 }
 
 static int check_filters(const struct stream_source *s,
@@ -66,12 +71,14 @@ static int check_filters(const struct stream_source *s,
         return fields_fail(error, JS_STREAM_INVALID_CONFIG,
                            "stream source has too many subject transforms, maximum allowed is %d",
                            TRANSFORMS_MAX);
-    size_t overlap = transforms_overlap(s);
     for (size_t i = 0; i < s->transform_count; i++) {
         int rc = check_transform(&s->transforms[i], codes->filter, codes->destination, error);
         if (rc != 0) return rc;
-        if (i == overlap) return fields_fail_code(error, codes->overlap, "");
     }
+    /* The filters of a source may overlap in part; those of a mirror may not. */
+    bool mirror = codes == &mirror_codes;
+    if (transform_filters(s, mirror ? fields_filters_overlap : fields_filter_inside_another))
+        return fields_fail_code(error, codes->overlap, "");
     if (s->filter_subject.bytes != 0 && !fields_subject_valid(s->filter_subject))
         return fields_fail(error, codes->filter, "invalid subject");
     return 0;
@@ -214,6 +221,22 @@ bool stream_rules_same(const struct stream_source *a, const struct stream_source
     return source_order(a, b) == 0;
 }
 
+static uint64_t hash_text(uint64_t hash, struct text t)
+{
+    return XXH3_64bits_withSeed(t.at, t.bytes, hash + t.bytes);
+}
+
+uint64_t stream_rules_identity(const struct stream_source *s)
+{
+    uint64_t hash = hash_text(s->external_count, s->name);
+    if (s->external_count != 0) hash = hash_text(hash, s->external->api);
+    hash = hash_text(hash, s->filter_subject);
+    for (size_t i = 0; i < s->transform_count; i++) {
+        hash = hash_text(hash_text(hash, s->transforms[i].src), s->transforms[i].dest);
+    }
+    return hash;
+}
+
 bool stream_rules_round(const struct stream_config *c, const struct stream_source *back)
 {
     if (c->mirror_count != 0 || c->transform_count != 0 || back->filter_subject.bytes == 0)
@@ -298,8 +321,11 @@ int stream_rules_check(const struct stream_config *c, struct config_error *error
 uint8_t stream_rules_level(const struct stream_config *c)
 {
     const struct stream_source *all = c->mirror_count != 0 ? c->mirror : c->sources;
+    uint8_t level = 1;
+    if (c->subject_count != 0 && c->duplicate_window_ns == 0) return LEVEL_SOURCES;
     for (size_t i = 0; i < c->mirror_count + c->source_count; i++) {
-        if (all[i].external_count != 0) return LEVEL_EXTERNAL;
+        if (transform_filters(&all[i], fields_filters_overlap)) return LEVEL_SOURCES;
+        if (all[i].external_count != 0) level = LEVEL_EXTERNAL;
     }
-    return 1;
+    return level;
 }

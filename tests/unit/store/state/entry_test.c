@@ -132,7 +132,7 @@ static int get_ack(struct reader r)
 
 static void put_consumer(struct writer *w)
 {
-    entry_put_consumer(w, &(struct command_consumer){1, CONSUMER_UPDATE, TEXT("{}"), true, 7});
+    entry_put_consumer(w, &(struct command_consumer){1, CONSUMER_UPDATE, TEXT("{}"), true, 7, 1});
 }
 static int get_consumer(struct reader r)
 {
