@@ -64,13 +64,11 @@ static bool take_batch(struct state *s, node_id node, uint64_t incarnation, uint
 static void entry_begin(struct state *s, log_index index, struct slice payload)
 {
     struct reader r = reader_of(payload.at, payload.bytes);
-    uint8_t format = reader_u8(&r);
-    int64_t time_ns = reader_i64(&r);
-    int64_t skipped_ns = reader_i64(&r);
-    if (r.bad || format != ENTRY_FORMAT) apply_undecodable(s, "the head");
+    struct entry_header h = entry_header_get(&r);
+    if (r.bad) apply_undecodable(s, "the head");
     /* Leaders don't stamp backwards, but a stream's times must ascend whatever they do. */
-    if (time_ns > s->now_ns) s->now_ns = time_ns;
-    age_clock_skip(&s->age, s->now_ns, skipped_ns);
+    if (h.time_ns > s->now_ns) s->now_ns = h.time_ns;
+    age_clock_skip(&s->age, s->now_ns, h.skipped_ns);
     s->entry = (struct apply_entry){.index = index, .batches = r};
     WATCH(s, entry);
 }
@@ -78,20 +76,17 @@ static void entry_begin(struct state *s, log_index index, struct slice payload)
 static void batch_begin(struct state *s)
 {
     struct apply_entry *e = &s->entry;
-    node_id node = reader_u64(&e->batches);
-    uint64_t incarnation = reader_u64(&e->batches);
-    uint64_t number = reader_u64(&e->batches);
-    uint32_t bytes = reader_u32(&e->batches);
-    struct reader commands = reader_sub(&e->batches, bytes);
+    struct batch_header b = entry_header_get_batch(&e->batches);
+    struct reader commands = reader_sub(&e->batches, b.bytes);
     if (e->batches.bad || commands.bad) apply_undecodable(s, "a batch");
-    if (!take_batch(s, node, incarnation, number)) return;
+    if (!take_batch(s, b.node, b.incarnation, b.number)) return;
     e->commands = commands;
-    e->origin = node;
-    e->incarnation = incarnation;
-    e->number = number;
+    e->origin = b.node;
+    e->incarnation = b.incarnation;
+    e->number = b.number;
     e->prefetched = 0;
-    WATCH_ORIGIN(s, batch, node, incarnation, number);
-    if (bytes == 0) WATCH_ORIGIN(s, batch_done);
+    WATCH_ORIGIN(s, batch, b.node, b.incarnation, b.number);
+    if (b.bytes == 0) WATCH_ORIGIN(s, batch_done);
 }
 
 static void command_next(struct state *s, struct slice payload)

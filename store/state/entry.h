@@ -1,21 +1,16 @@
-/* entry.h - a Raft entry's payload: batches of commands, each batch from one origin. Formats:
- * raft/FORMATS.md.
+/* entry.h - the commands in a Raft entry. store/base/entry_header.h has the headers of the entry
+ * and of its batches.
  *
- *   entry: u8 format (1), i64 time (leader's clock, ns), then batches until the end
- *   batch: u64 node, u64 incarnation, u64 number, u32 bytes, then that many bytes of commands
  *   command: u32 bytes, u8 type, fields
  *
  * raft/ makes entries and batches (raft/propose.c); here are the commands' bytes. Decoding is
  * bounded; what can't be decoded stops the node: it was committed, so every voter sees the same. */
 #pragma once
 
+#include "store/base/entry_header.h"
 #include "store/base/reader.h"
 #include "store/base/units.h"
 #include "store/base/writer.h"
-
-#define ENTRY_FORMAT 1
-#define ENTRY_HEAD_BYTES 17  /* format, time, how much of it doesn't count */
-#define ENTRY_BATCH_BYTES 28 /* node, incarnation, number, bytes */
 
 enum command_type {
     COMMAND_PUBLISH = 1,

@@ -142,6 +142,12 @@ uint64_t state_origin_number(const struct state *s, node_id node, uint64_t incar
     return o != NULL && o->incarnation == incarnation ? o->number : 0;
 }
 
+uint64_t state_origin_incarnation(const struct state *s, node_id node)
+{
+    const struct origin *o = map_get_u64(&s->origins, node);
+    return o == NULL ? 0 : o->incarnation;
+}
+
 /* ---- accounts ---- */
 
 struct account *state_account(const struct state *s, struct text name)

@@ -138,6 +138,8 @@ int64_t state_skipped(const struct state *s);
 int64_t state_moved_on(const struct state *s, int64_t entry_ns);
 /* The last batch number applied of an origin; 0: none. */
 uint64_t state_origin_number(const struct state *s, node_id node, uint64_t incarnation);
+/* Returns the newest incarnation of a node whose batch was applied; 0 if none. */
+uint64_t state_origin_incarnation(const struct state *s, node_id node);
 
 struct store *state_store(const struct state *s);
 
