@@ -42,8 +42,9 @@ struct program {
     char ports_file[4096];
     bool lame_duck;
     bool ready, stopping;
-    struct ocis *ocis; /* `server`: the profile of ocis' own service; NULL: a nats-server */
-    struct env_timer grace;
+    bool start_again;       /* The node stops in order to start with a new config. */
+    struct ocis *ocis;      /* `server`: the profile of ocis' own service; NULL: a nats-server */
+    struct env_timer grace; /* Delays a stop: for ocis' services, or until a reload is answered. */
 };
 
 static int
@@ -88,11 +89,15 @@ static void write_run_files(struct program *p)
         {"leafnodes", "nats", o->leafnodes.host, broker_leafnode_port(b)},
     };
     if (c->pid_file != NULL && run_files_write_pid(c->pid_file) != 0)
-        LOG_CODE(ERR, LOG_FILE_FAILED, "Could not write pidfile: %s; check its folder and permissions", c->pid_file);
+        LOG_CODE(ERR, LOG_FILE_FAILED,
+                 "Could not write pidfile: %s; check its folder and permissions", c->pid_file);
     if (c->ports_file_dir == NULL) return;
     int rc = run_files_write_ports(c->ports_file_dir, p->flags->argv[0], ports, ARRAY_COUNT(ports),
                                    p->ports_file, sizeof p->ports_file);
-    if (rc != 0) LOG_CODE(ERR, LOG_FILE_FAILED, "Could not write ports file in %s: %s; check the folder and its permissions", c->ports_file_dir, err_text(rc));
+    if (rc != 0)
+        LOG_CODE(ERR, LOG_FILE_FAILED,
+                 "Could not write ports file in %s: %s; check the folder and its permissions",
+                 c->ports_file_dir, err_text(rc));
 }
 
 /* Clients are accepted: now the real ports are known. From inside node_open the node isn't ours
@@ -103,6 +108,19 @@ static void on_ready(void *ctx)
     p->ready = true;
     LOG(INF, "Server is ready");
     if (p->node != NULL) write_run_files(p);
+}
+
+/* Replaces the process with itself: a supervisor sees nothing, and no old state survives. */
+static void start_again(const struct program *p)
+{
+    sigset_t none;
+    LOG(INF, "Starting again");
+    sigemptyset(&none);
+    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    signals_hold();
+    (void)close_range(STDERR_FILENO + 1, UINT_MAX, CLOSE_RANGE_CLOEXEC);
+    execv("/proc/self/exe", p->flags->argv);
+    FATAL(EXIT_USAGE, "can't start again: %s; a supervisor has to", strerror(errno));
 }
 
 /* A store that waits for room can't be closed: then the process ends there. */
@@ -117,14 +135,17 @@ static void on_stopped(void *ctx)
 {
     struct program *p = ctx;
     p->node = NULL;
+    if (p->start_again && !p->lame_duck) start_again(p);
     LOG(INF, "Server Exiting..");
     env_uv_stop(p->env);
 }
 static void on_stop(void *ctx)
 {
     struct program *p = ctx;
+    p->start_again = false; /* A stop signal during a restart ends the process. */
     if (p->stopping) return;
     p->stopping = true;
+    if (p->grace.cb != NULL) env_timer_stop(&p->grace);
     LOG(INF, "Initiating Shutdown...");
     node_stop(p->node, on_stopped, p);
 }
@@ -154,7 +175,6 @@ static void on_stop_later(void *ctx)
         env_timer_start(&p->grace, OCIS_GRACE_NS);
         return;
     }
-    env_timer_stop(&p->grace);
     on_stop(p);
 }
 static void on_reopen(void *ctx)
@@ -175,20 +195,11 @@ static void on_lame_duck(void *ctx)
     broker_lame_duck(node_broker(p->node), on_lame_done, p);
 }
 
-/* The same process, from its beginning: a supervisor sees nothing, and nothing of the old state
- * outlives it. Sockets and files close themselves. Who was told to stop doesn't come back. */
+/* A node that was told to stop does not come back. */
 static void on_restart(void *ctx)
 {
-    struct program *p = ctx;
-    sigset_t none;
-    if (p->stopping) return;
-    LOG(INF, "Starting again");
-    sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    signals_hold();
-    (void)close_range(STDERR_FILENO + 1, UINT_MAX, CLOSE_RANGE_CLOEXEC);
-    execv("/proc/self/exe", p->flags->argv);
-    FATAL(EXIT_USAGE, "can't start again: %s; a supervisor has to", strerror(errno));
+    const struct program *p = ctx;
+    if (!p->stopping) start_again(p);
 }
 
 static bool same_path(const char *a, const char *b)
@@ -231,6 +242,30 @@ static int check_log(struct conf *c)
     return E_IO;
 }
 
+/* Tells whether the new config makes a cluster member of a single node with the same store. */
+static bool adds_cluster(const struct conf *was, const struct conf *now)
+{
+    return was->cluster.listen.port == 0 && now->cluster.listen.port != 0 &&
+           same_path(was->store_dir, now->store_dir) &&
+           same_path(was->jetstream.store_dir, now->jetstream.store_dir) &&
+           was->jetstream.enabled == now->jetstream.enabled;
+}
+
+static void on_restart_due(struct env_timer *t)
+{
+    struct program *p = CONTAINER_OF(t, struct program, grace);
+    p->stopping = p->start_again = true;
+    node_stop(p->node, on_stopped, p);
+}
+
+/* Restarts from a timer, because the broker still has to answer a reload that came as a request. */
+static void restart_soon(struct program *p)
+{
+    LOG(INF, "The new configuration adds a cluster; restarting to apply it");
+    if (p->grace.cb == NULL) env_timer_init(p->env, &p->grace, on_restart_due);
+    env_timer_start(&p->grace, NS_PER_MS);
+}
+
 /* What may change while running does; what may not is named and nothing changes. */
 static int reload(void *ctx, char *why, size_t why_bytes)
 {
@@ -242,6 +277,11 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     struct broker_options *b = node_broker_options(p->node);
     if (rc == 0) rc = conf_tls_check(now); /* before it is said what changes */
     if (rc == 0) rc = check_log(now);
+    if (rc == 0 && adds_cluster(p->conf, now)) {
+        settings_free(now);
+        restart_soon(p);
+        return 0;
+    }
     if (rc == 0) rc = conf_diff(p->conf, now, log_changed, p);
     if (rc == 0) rc = conf_apply_tls(now, p->env, &p->applied, b);
     if (rc != 0) {
@@ -252,7 +292,11 @@ static int reload(void *ctx, char *why, size_t why_bytes)
         return rc;
     }
     conf_apply_logger(now, false, &lo);
-    if (logger_open(&lo) != 0) LOG_CODE(ERR, LOG_FILE_FAILED, "log file %s can't be opened; logging continues at the old place. Check its permissions and reload", lo.file);
+    if (logger_open(&lo) != 0)
+        LOG_CODE(ERR, LOG_FILE_FAILED,
+                 "log file %s can't be opened; logging continues at the old place. Check its "
+                 "permissions and reload",
+                 lo.file);
     conf_apply_users(now, &p->applied, b);
     conf_apply_limits(now, b);
     conf_apply_metadata(now, &p->applied, b);
@@ -287,7 +331,11 @@ static struct signals *watch_signals(struct program *p)
 
 static struct config_watch *watch_config(struct program *p)
 {
-    const struct config_watch_options o = {.env = p->env, .path = p->flags->config, .loaded = &p->conf->tree, .changed = on_reload, .ctx = p};
+    const struct config_watch_options o = {.env = p->env,
+                                           .path = p->flags->config,
+                                           .loaded = &p->conf->tree,
+                                           .changed = on_reload,
+                                           .ctx = p};
     return config_watch_new(&o);
 }
 

@@ -3,11 +3,13 @@
 import os
 import pathlib
 import re
+import signal
 import subprocess
 
 import pytest
 
 import natsraw
+import servers
 
 LOGIN = "# who may connect\nauthorization {\n  user: kim\n  password: pw\n}\nmax_payload: 2097152.0\n"
 SAVED = {
@@ -81,3 +83,17 @@ def test_config_shows_each_value_with_its_origin_and_no_secret(env):
     assert run(env, "-c", "a.conf", "-p", "4444", "config", PW="hush2").stdout == done.stdout
     assert "authorization.token: <hidden>" in run(env, "config", "--auth", "hush").stdout
     assert run(env, "config", "-c", "a.conf").returncode == 1
+
+
+def test_a_reload_that_adds_a_cluster_restarts_the_process_with_its_data(env):
+    env.only_gannet()
+    server = env.server("-c", env.file("a.conf", "ping_max: 2\n"))
+    server.client().api("STREAM.CREATE.S", {"name": "S"})
+    server.client().js_pub("S", "kept")
+    env.file("a.conf", f"cluster {{ name: grown, listen: 127.0.0.1:{servers.free_port()} }}\n")
+    server.send_signal(signal.SIGHUP)
+    servers.eventually(lambda: server.log().count("Server is ready") == 2, 30, "the second start")
+    servers.wait_jetstream(server)
+    client = server.client()
+    assert server.running() and client.info["cluster"] == "grown"
+    assert client.api("STREAM.INFO.S")["state"]["messages"] == 1
