@@ -240,9 +240,19 @@ static int visit_document(struct walk *w, yaml_node_t *root)
 
 /* ---- the file ---- */
 
+static bool is_tab_at(const struct conf_text *t, yaml_mark_t mark)
+{
+    size_t at = 0;
+    for (size_t line = 0; line < mark.line && at < t->bytes; at++)
+        line += t->at[at] == '\n';
+    return at + mark.column < t->bytes && t->at[at + mark.column] == '\t';
+}
+
 static int fail_parser(struct walk *w, const yaml_parser_t *parser, const struct conf_text *t)
 {
     const char *problem = parser->problem == NULL ? "not YAML" : parser->problem;
+    if (parser->error == YAML_SCANNER_ERROR && is_tab_at(t, parser->problem_mark))
+        problem = "YAML does not allow a tab here; indent with spaces";
     if (parser->error != YAML_READER_ERROR) return fail(w, parser->problem_mark, problem);
     yaml_mark_t at = {0};
     for (size_t i = 0; i < parser->problem_offset && i < t->bytes; i++) {

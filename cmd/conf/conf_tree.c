@@ -84,6 +84,8 @@ static int fail_char(struct parser *p, const char *expected)
     char text[128];
     if (c < 0)
         snprintf(text, sizeof text, "expected %s, but the text ends", expected);
+    else if (c == '\n')
+        snprintf(text, sizeof text, "expected %s, but the line ends", expected);
     else if (c < ' ' || c > '~')
         snprintf(text, sizeof text, "expected %s, but got byte 0x%02x", expected, (unsigned)c);
     else
@@ -296,6 +298,7 @@ static int attach_scalar(struct parser *p, struct conf_node *node)
         return fail_at(
             p, p->file, p->line, p->column,
             "%s: null is not a value here; give one, remove it, or write \"null\" in quotes", name);
+    if (node->null) conf_tree_warn(p->tree, node, "%s is null, which counts as not given", name);
     const char *suspicion = conf_text_suspicion(node->text, node->quoted);
     if (suspicion != NULL) conf_tree_warn(p->tree, node, "%s: the value %s", name, suspicion);
     return attach(p, node);
@@ -382,6 +385,8 @@ static int member(struct parser *p)
     struct conf_lex *l = lex_of(p);
     bool bare = conf_lex_peek(l) != '"' && conf_lex_peek(l) != '\'';
     note_place(p, NULL);
+    if (l->end - l->at >= 3 && memcmp(l->at, "```", 3) == 0)
+        return fail(p, "this is a Markdown fence; remove the lines with ```");
     const char *wrong = conf_lex_key(l, &p->tree->arena, &key);
     if (wrong != NULL) return fail(p, wrong);
     conf_lex_skip_blanks(l);

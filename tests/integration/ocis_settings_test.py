@@ -149,6 +149,7 @@ def test_yaml_as_editors_save_it(env, saved):
         (LOGIN.replace("pw", "*pw"), 1, "nats.yaml:3:18: found undefined alias"),
         (LOGIN.replace("pw", "gr\xfcn").encode("latin-1"), 1, "nats.yaml:3:20: invalid leading UTF-8 octet"),
         ("nats: &a {<<: *a}", 1, "a map merges itself"),
+        ("nats:\n\tport: 1", 1, "nats.yaml:2:1: YAML does not allow a tab"),
         ("nats: on", 1, "nats.yaml:1: nats: expected keys below it"),
         ("port=1", 1, "nats.yaml:1:1: expected keys with values"),
         ("nats:\nauth_username: kim", 0, "nats.yaml:2: auth_username has no effect"),

@@ -45,11 +45,13 @@ static const struct file_case {
     {BYTES("m: x" NBSP "y\nn: \"" NBSP "\""), "{m:x" NBSP "y,n:\"" NBSP "\"}", NULL},
     {BYTES("m: voil\xc3\xa0"), "{m:voil\xc3\xa0}", NULL},
     {BYTES("m: \xe2\x80\x9cx"), "{m:\xe2\x80\x9cx}", "m: the value begins with a typographic"},
+    {BYTES("```conf\nm: 1\n```"), NULL, "f:1:1: this is a Markdown fence"},
     /* numbers */
     {BYTES("m: 2097152.0, n: 2.097152e+06, o: 1e+06"), "{m:2097152,n:2097152,o:1000000}", NULL},
     {BYTES("m: -1.0, n: 0.5, o: 1e99, p: 1.e5"), "{m:-1,n:0.5f,o:1e+99f,p:1.e5}", NULL},
     /* null */
-    {BYTES("{\"m\": null, \"cluster\": {\"name\": null}}"), "{cluster:{}}", NULL},
+    {BYTES("{\"m\": null}"), "{}", "f:1:2: m is null, which counts as not given"},
+    {BYTES("cluster { name: null }"), "{cluster:{}}", "name is null"},
     {BYTES("m: \"null\""), "{m:\"null\"}", NULL},
     {BYTES("authorization {\n token: null }"), NULL, "f:2:2: token: null is not a value"},
     {BYTES("authorization: null"), NULL, "authorization: null is not a value"},

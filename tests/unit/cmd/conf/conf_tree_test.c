@@ -116,7 +116,7 @@ static const struct bad_case {
     const char *text, *error;
 } bad_cases[] = {
     {"a: 1\n  b:", "f:2:5: expected a value, but the text ends"},
-    {"a: \nb: 1", "f:1:4: expected a value, but got byte 0x0a"},
+    {"a: \nb: 1", "f:1:4: expected a value, but the line ends"},
     {"a: 1 b: 2", "f:1:6: expected the end of the value, but got 'b'"},
     {"m {", "f:1:1: a map isn't closed: } is missing"},
     {"\n x: [1,\n", "f:2:2: an array isn't closed: ] is missing"},
