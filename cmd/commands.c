@@ -86,8 +86,7 @@ static int run_config(const struct flags *before)
     }
     if (f.command != NULL || (f.action != FLAGS_RUN && f.action != FLAGS_TEST))
         return refuse(&f, "config takes the options of a start, or the word `server`");
-    bool bare = f.config == NULL && f.setting_count == 0;
-    if (server || (bare && ocis_settings_in_environment())) return with_ocis(&f, settings_show);
+    if (server || settings_seem_meant_for_ocis(&f)) return with_ocis(&f, settings_show);
     return settings_show(&f, NULL);
 }
 

@@ -7,8 +7,14 @@
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
 #include "cmd/conf/conf_show.h"
+#include "cmd/conf/conf_value.h"
 #include "cmd/flags.h"
 #include "cmd/ocis.h"
+
+bool settings_seem_meant_for_ocis(const struct flags *f)
+{
+    return f->config == NULL && f->setting_count == 0 && ocis_settings_in_environment();
+}
 
 int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
 {
@@ -19,6 +25,11 @@ int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
     if (rc == 0) rc = flags_apply(f, c);
     if (rc == 0) rc = conf_finish(c);
     if (rc == 0 && ocis != NULL) ocis_warn(ocis, c);
+    if (rc == 0 && ocis == NULL && settings_seem_meant_for_ocis(f))
+        conf_value_warn(&(struct conf_loader){.conf = c}, NULL,
+                        "the variables of ocis or OpenCloud have no effect, and the server is "
+                        "open: only `%s server` reads them",
+                        f->program);
     return rc;
 }
 

@@ -19,6 +19,7 @@ static const char *const guarded_rows[] = {
     "|tls|no_tls|",
     "|verify|verify_and_map|",
     "|pinned_certs|",
+    "|routes|",
 };
 
 static bool in_row(const char *row, const char *key)
@@ -30,6 +31,7 @@ static bool in_row(const char *row, const char *key)
 
 bool conf_repeat_may_be_null(const char *key)
 {
+    if (strcasecmp(key, "routes") == 0) return true; /* JSON encoders write an empty list so. */
     for (size_t i = 0; i < ARRAY_COUNT(guarded_rows); i++) {
         if (in_row(guarded_rows[i], key)) return false;
     }

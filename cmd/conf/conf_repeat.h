@@ -1,8 +1,8 @@
 /* conf_repeat.h - keys that a map gives more than once, and keys whose value is null.
  *
  * As in nats-server, the last value of a key replaces the earlier ones whole: blocks are not
- * merged. Unlike there, a replacement is reported, and it is refused if it would drop a protection
- * or the store's folder. */
+ * merged. Unlike there, a replacement is reported, and it is refused if it would drop a protection,
+ * the routes or the store's folder. */
 #pragma once
 
 #include "cmd/conf/conf_tree.h"

@@ -182,3 +182,10 @@ def test_checking_the_settings_starts_and_writes_nothing(env):
     node.settings["NATS_NATS_PORT"] = "x"
     assert node.run("server", "-t").returncode == 1
     assert node.run("-t", "salvage", "--store", node.folder).stderr.endswith("runs no command\n")
+
+
+def test_a_start_without_the_word_server_says_that_the_variables_have_no_effect(env):
+    node = Ocis(env, NATS_EVENTS_AUTH_USERNAME="kim", NATS_EVENTS_AUTH_PASSWORD="pw")
+    node.command = lambda: [node.binary]
+    node.start(wait=False)
+    servers.eventually(lambda: "server` reads them" in node.log(), 30, "the warning")

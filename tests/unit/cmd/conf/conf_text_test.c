@@ -69,6 +69,7 @@ static const struct file_case {
     {BYTES("m {store_dir: x}\nm: false"), "{m:false}", "is given again"},
     {BYTES("m {user: u, pass: p}\nm {token: t}"), "{m:{token:t}}", "is given again"},
     {BYTES("m {store_dir: x}\nm {max_mem: 1}"), NULL, "drop \"store_dir\" of f:1"},
+    {BYTES("m {routes: [x]}\nm {name: y}"), NULL, "drop \"routes\""},
     {BYTES("m {store_dir: x}\nm: enabled"), NULL, "drop \"store_dir\" of f:1"},
     {BYTES("m {user: u, pass: p}\nm {timeout: 1}"), NULL, "f:2:1: \"m\" is given again; it would"},
     {BYTES("m {tls {verify: true}}\nm {tls {}}"), NULL, "drop \"verify\""},
