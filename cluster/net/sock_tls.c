@@ -18,7 +18,9 @@
 #include <time.h>
 
 #include "cluster/net/tls_conf_impl.h"
+#include "cluster/net/tls_names.h"
 #include "store/base/err.h"
+#include "store/base/logger.h"
 
 #define GATHER_BYTES 4096 /* a part from here on is a record of its own */
 #define ENDING_NS (2 * NS_PER_S)
@@ -46,6 +48,8 @@ struct sock_tls {
     int rc;
     struct env_defer turn;
     struct list_node waiting; /* for a turn that has time for its handshake */
+    struct list_node open;    /* In tls_conf_open, from the end of the handshake. */
+    uint64_t trust;           /* tls_conf_trust when the peer was last verified. */
     struct env_timer timer;
     const char *last_words;
     void (*ready)(struct sock *s);
@@ -172,6 +176,7 @@ static void tls_session(struct sock_tls *t, const char *host)
     BIO *bio = BIO_new(bio_method());
     CHECK(bio != NULL);
     t->ssl = tls_conf_session(t->conf, host);
+    t->trust = tls_conf_trust(t->conf);
     BIO_set_data(bio, t);
     BIO_set_init(bio, 1);
     SSL_set_bio(t->ssl, bio, bio);
@@ -211,12 +216,15 @@ static bool tls_handshake(struct sock_tls *t)
         if (why != SSL_ERROR_WANT_READ && why != SSL_ERROR_WANT_WRITE) tls_fail(t, E_DENIED);
         return false;
     }
-    if (!tls_conf_pinned(t->conf, t->ssl)) {
-        snprintf(t->error, sizeof t->error, "tls: certificate is not one of pinned_certs");
+    if (!tls_conf_still_admits(t->conf, t->ssl, t->trust)) {
+        snprintf(t->error, sizeof t->error, "%s",
+                 tls_conf_pinned(t->conf, t->ssl) ? "tls: the rules changed during the handshake"
+                                                  : "tls: certificate is not one of pinned_certs");
         tls_fail(t, E_DENIED);
         return false;
     }
     t->state = TLS_OPEN;
+    list_push_back(&tls_conf_open(t->conf)->checked, &t->open);
     env_timer_stop(&t->timer);
     if (t->ready != NULL) t->ready(&t->sock);
     if (t->state == TLS_OPEN && t->short_of && t->out_bytes == 0) {
@@ -445,6 +453,7 @@ static void below_closed(struct sock *below, int rc, bool reset)
     t->state = TLS_CLOSED;
     env_timer_stop(&t->timer);
     list_remove(&t->turn.node);
+    list_remove(&t->open);
     list_remove(&t->waiting);
     if (t->sock.events != NULL) t->sock.events->closed(&t->sock, t->decided ? t->rc : rc, reset);
     SSL_free(t->ssl);
@@ -511,6 +520,10 @@ bool sock_tls_info(struct sock *s, struct sock_tls_info *out)
     const char *cipher = SSL_CIPHER_standard_name(SSL_get_current_cipher(ssl));
     out->version = SSL_version(ssl) == TLS1_3_VERSION ? "1.3" : "1.2";
     out->cipher = cipher == NULL ? "" : cipher;
+    const X509 *cert = SSL_get0_peer_certificate(ssl);
+    struct tm end;
+    bool ends = cert != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) == 1;
+    out->peer_expires_s = ends ? timegm(&end) : 0;
     return true;
 }
 
@@ -521,58 +534,57 @@ const char *sock_tls_error(struct sock *s)
 
 /* ---- names in a certificate ---- */
 
-struct names {
-    bool (*named)(void *ctx, const char *name);
-    void *ctx;
-};
-
-/* A name with a NUL inside is nobody's: it would read as a shorter one. */
-static bool tell(const struct names *n, const ASN1_STRING *text)
+static X509 *peer_certificate(struct sock *s)
 {
-    char name[512];
-    int bytes = ASN1_STRING_length(text);
-    const unsigned char *at = ASN1_STRING_get0_data(text);
-    if (bytes <= 0 || bytes >= (int)sizeof name || memchr(at, 0, (size_t)bytes) != NULL)
-        return false;
-    memcpy(name, at, (size_t)bytes);
-    name[bytes] = 0;
-    return n->named(n->ctx, name);
-}
-
-static bool tell_alternatives(const struct names *n, const GENERAL_NAMES *all, int type)
-{
-    for (int i = 0; i < sk_GENERAL_NAME_num(all); i++) {
-        const GENERAL_NAME *name = sk_GENERAL_NAME_value(all, i);
-        if (name->type == type && tell(n, name->d.ia5)) return true;
-    }
-    return false;
-}
-
-static bool tell_subject(const struct names *n, const X509 *cert)
-{
-    BIO *out = BIO_new(BIO_s_mem());
-    char *text = NULL;
-    bool found = false;
-    unsigned long flags = XN_FLAG_RFC2253 & ~(unsigned long)ASN1_STRFLGS_ESC_MSB;
-    if (out != NULL && X509_NAME_print_ex(out, X509_get_subject_name(cert), 0, flags) >= 0) {
-        BIO_write(out, "", 1);
-        if (BIO_get_mem_data(out, &text) > 1) found = n->named(n->ctx, text);
-    }
-    BIO_free(out);
-    return found;
+    if (s == NULL || s->ops != &sock_tls_ops || tls_of(s)->ssl == NULL) return NULL;
+    return SSL_get0_peer_certificate(tls_of(s)->ssl);
 }
 
 bool sock_tls_names(struct sock *s, bool (*named)(void *ctx, const char *name), void *ctx)
 {
-    static const int types[] = {GEN_EMAIL, GEN_DNS, GEN_URI};
-    const struct names n = {.named = named, .ctx = ctx};
-    bool found = false;
-    if (s == NULL || s->ops != &sock_tls_ops) return false;
-    X509 *cert = SSL_get0_peer_certificate(tls_of(s)->ssl);
-    if (cert == NULL) return false;
-    GENERAL_NAMES *all = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
-    for (size_t i = 0; i < ARRAY_COUNT(types) && !found && all != NULL; i++)
-        found = tell_alternatives(&n, all, types[i]);
-    GENERAL_NAMES_free(all);
-    return found || tell_subject(&n, cert);
+    X509 *cert = peer_certificate(s);
+    return cert != NULL && tls_names_each(cert, named, ctx);
+}
+
+bool sock_tls_has_host(struct sock *s, const char *host)
+{
+    X509 *cert = peer_certificate(s);
+    return cert != NULL && tls_names_has_host(cert, host);
+}
+
+/* ---- after a reload ---- */
+
+static void recheck_one(struct sock_tls *t)
+{
+    if (t->state != TLS_OPEN) return;
+    if (tls_conf_still_admits(t->conf, t->ssl, t->trust)) {
+        t->trust = tls_conf_trust(t->conf);
+        return;
+    }
+    char address[64];
+    tls_peer_text(&t->sock, address, sizeof address);
+    LOG(INF, "%s - Closing the %s connection: the reloaded TLS settings do not allow it", address,
+        tls_conf_name(t->conf));
+    tls_decide(t, E_DENIED);
+    tls_goodbye(t);
+}
+
+static void recheck_some(struct env_timer *timer)
+{
+    struct tls_conf_open *open = CONTAINER_OF(timer, struct tls_conf_open, next);
+    uint64_t end_ns = clock_ns() + TLS_CONF_TURN_NS;
+    struct list_node *n;
+    while (clock_ns() < end_ns && (n = list_pop_front(&open->unchecked)) != NULL) {
+        list_push_back(&open->checked, n);
+        recheck_one(CONTAINER_OF(n, struct sock_tls, open));
+    }
+    if (!list_empty(&open->unchecked)) env_timer_start(timer, QUEUE_WAIT_NS);
+}
+
+void sock_tls_recheck(struct tls_conf *conf)
+{
+    struct tls_conf_open *open = tls_conf_open(conf);
+    if (open->next.env == NULL) env_timer_init(tls_conf_env(conf), &open->next, recheck_some);
+    list_splice(&open->unchecked, &open->checked);
+    recheck_some(&open->next);
 }

@@ -25,13 +25,17 @@ struct sock *sock_tls_new(struct sock *below, const struct sock_tls_options *o);
 
 struct sock_tls_info {
     const char *version, *cipher; /* "1.3", "TLS_AES_128_GCM_SHA256" */
+    int64_t peer_expires_s;       /* End of the peer's certificate, since 1970; 0: it has none. */
 };
 /* False: the sock isn't one of ours, or its handshake isn't done. */
 bool sock_tls_info(struct sock *s, struct sock_tls_info *out);
 /* Why it is ending, in words; valid until closed returns; "" when there is nothing to say. */
 const char *sock_tls_error(struct sock *s);
 
-/* The names in the other side's certificate, in the order in which they say who a client is: email
- * addresses, DNS names, URIs, then the subject ("CN=a,OU=b", RFC 2253). named returns true to stop:
- * then so does this. False: no certificate, or nobody stopped. */
+/* tls_names_each and tls_names_has_host for the peer's certificate. False if it showed none. */
 bool sock_tls_names(struct sock *s, bool (*named)(void *ctx, const char *name), void *ctx);
+bool sock_tls_has_host(struct sock *s, const char *host);
+
+/* Closes the open connections that the configuration would not admit after its reload. The work is
+ * spread over event-loop iterations. */
+void sock_tls_recheck(struct tls_conf *conf);

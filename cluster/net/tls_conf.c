@@ -6,7 +6,6 @@
  * connections live. */
 #include "cluster/net/tls_conf.h"
 
-#include <ctype.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -15,14 +14,14 @@
 #include <sys/stat.h>
 
 #include "cluster/net/tls_conf_impl.h"
+#include "cluster/net/tls_context.h"
+#include "cluster/net/tls_names.h"
 #include "store/base/arena.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
 #define TLS_CONF_PAIRS_MAX 64
 #define TLS_CONF_TIMEOUT_NS (2 * NS_PER_S)
-/* In Go's order: AES-128 first, which costs less and is as safe here. */
-#define MODERN_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define TLS_CONF_WARN_NS (24 * 3600 * NS_PER_S)
 
 struct generation {
@@ -30,6 +29,7 @@ struct generation {
     size_t count;
     SSL_CTX *dials; /* NULL: it never does */
     int64_t expires_s;
+    uint64_t trust; /* See tls_conf_trust. */
 };
 
 struct tls_conf {
@@ -45,169 +45,8 @@ struct tls_conf {
     uint64_t admitted; /* in this second */
     struct tls_conf_buffers buffers;
     struct tls_conf_queue queue;
+    struct tls_conf_open open;
 };
-
-struct build {
-    const struct tls_conf_options *o;
-    char *error;
-    size_t error_bytes;
-};
-
-/* ---- words for errors ---- */
-
-static void build_error(struct build *b, const char *what, const char *which)
-{
-    unsigned long code = ERR_peek_last_error(), first = ERR_peek_error();
-    const char *reason = code == 0 ? NULL : ERR_reason_error_string(code);
-    if (ERR_SYSTEM_ERROR(first)) reason = strerror(ERR_GET_REASON(first)); /* the file itself */
-    snprintf(b->error, b->error_bytes, "%s%s%s%s%s", what, which == NULL ? "" : " ",
-             which == NULL ? "" : which, reason == NULL ? "" : ": ", reason == NULL ? "" : reason);
-    ERR_clear_error();
-}
-
-/* ---- options to a context ---- */
-
-/* IANA's names; Go leaves the hash out of two of them. */
-static const char *cipher_name(const char *name)
-{
-    char longer[96];
-    const char *found = OPENSSL_cipher_name(name);
-    if (strcmp(found, "(NONE)") != 0) return found;
-    snprintf(longer, sizeof longer, "%s_SHA256", name);
-    found = OPENSSL_cipher_name(longer);
-    return strcmp(found, "(NONE)") != 0 ? found : NULL;
-}
-
-static int set_ciphers(struct build *b, SSL_CTX *ctx)
-{
-    char list[4096] = "", modern[512] = "";
-    for (size_t i = 0; i < b->o->cipher_suites.count; i++) {
-        const char *given = b->o->cipher_suites.at[i], *name = cipher_name(given);
-        bool is_modern = name != NULL && strncmp(name, "TLS_", 4) == 0;
-        char *to = is_modern ? modern : list;
-        size_t room = is_modern ? sizeof modern : sizeof list, used = strlen(to);
-        if (name == NULL || used + strlen(name) + 2 > room) {
-            build_error(b, "unrecognized cipher", given);
-            return E_INVAL;
-        }
-        snprintf(to + used, room - used, "%s%s", used == 0 ? "" : ":", name);
-    }
-    /* As in Go, the suites of TLS 1.3 stay when only older ones are named. */
-    const char *suites = modern[0] != 0 ? modern : MODERN_SUITES;
-    if (SSL_CTX_set_ciphersuites(ctx, suites) != 1) goto unfit;
-    if (list[0] != 0 && SSL_CTX_set_cipher_list(ctx, list) != 1) goto unfit;
-    return 0;
-unfit:
-    build_error(b, "cipher_suites:", list);
-    return E_INVAL;
-}
-
-static const struct {
-    const char *name, *openssl;
-} curve_rows[] = {
-    {"X25519", "X25519"},
-    {"CurveP256", "P-256"},
-    {"CurveP384", "P-384"},
-    {"CurveP521", "P-521"},
-};
-
-static int set_curves(struct build *b, SSL_CTX *ctx)
-{
-    char list[256] = "";
-    for (size_t i = 0; i < b->o->curve_preferences.count; i++) {
-        const char *given = b->o->curve_preferences.at[i], *name = NULL;
-        size_t used = strlen(list);
-        for (size_t n = 0; n < ARRAY_COUNT(curve_rows); n++) {
-            if (strcmp(given, curve_rows[n].name) == 0) name = curve_rows[n].openssl;
-        }
-        if (name == NULL || used + strlen(name) + 2 > sizeof list) {
-            build_error(b, "unrecognized curve preference", given);
-            return E_INVAL;
-        }
-        snprintf(list + used, sizeof list - used, "%s%s", used == 0 ? "" : ":", name);
-    }
-    if (list[0] == 0) return 0;
-    if (SSL_CTX_set1_groups_list(ctx, list) == 1) return 0;
-    build_error(b, "curve_preferences", list);
-    return E_INVAL;
-}
-
-static int set_version(struct build *b, SSL_CTX *ctx)
-{
-    const char *given = b->o->min_version;
-    int version = TLS1_2_VERSION;
-    if (given != NULL && strcmp(given, "1.3") == 0) {
-        version = TLS1_3_VERSION;
-    } else if (given != NULL && strcmp(given, "1.2") != 0) {
-        build_error(b, "min_version must be \"1.2\" or \"1.3\", not", given);
-        return E_INVAL;
-    }
-    SSL_CTX_set_min_proto_version(ctx, version);
-    return 0;
-}
-
-static int set_pair(struct build *b, SSL_CTX *ctx, const struct tls_conf_pair *pair)
-{
-    if (pair->cert_file == NULL || pair->key_file == NULL) {
-        build_error(b, "a certificate needs both cert_file and key_file", NULL);
-    } else if (SSL_CTX_use_certificate_chain_file(ctx, pair->cert_file) != 1) {
-        build_error(b, "error loading certificate", pair->cert_file);
-    } else if (SSL_CTX_use_PrivateKey_file(ctx, pair->key_file, SSL_FILETYPE_PEM) != 1) {
-        build_error(b, "error loading private key", pair->key_file);
-    } else if (SSL_CTX_check_private_key(ctx) != 1) {
-        build_error(b, "the private key does not belong to", pair->cert_file);
-    } else {
-        return 0;
-    }
-    return E_INVAL;
-}
-
-/* Must a peer show a certificate? */
-static bool mutual(const struct tls_conf_options *o)
-{
-    return o->verify || o->verify_and_map || o->dials;
-}
-
-/* An intermediate in ca_file is trusted as it stands, as in Go. The system's authorities take long
- * to read (20 ms): only when somebody is judged by them. */
-static int set_authorities(struct build *b, SSL_CTX *ctx)
-{
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-    if (b->o->ca_file == NULL) {
-        if (mutual(b->o)) SSL_CTX_set_default_verify_paths(ctx);
-        return 0;
-    }
-    if (SSL_CTX_load_verify_file(ctx, b->o->ca_file) != 1) {
-        build_error(b, "error parsing CA certificates in", b->o->ca_file);
-        return E_INVAL;
-    }
-    STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(b->o->ca_file);
-    if (names != NULL) SSL_CTX_set_client_CA_list(ctx, names);
-    ERR_clear_error();
-    return 0;
-}
-
-static SSL_CTX *
-make_context(struct build *b, const SSL_METHOD *method, const struct tls_conf_pair *pair)
-{
-    ERR_clear_error();
-    SSL_CTX *ctx = SSL_CTX_new(method);
-    CHECK(ctx != NULL);
-    SSL_CTX_set_options(ctx, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
-                                 SSL_OP_CIPHER_SERVER_PREFERENCE);
-    SSL_CTX_set_num_tickets(ctx, 0);
-    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-    /* Sent is what cert_file holds, as by Go, and no authority of ca_file. */
-    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-    int rc = set_version(b, ctx);
-    if (rc == 0) rc = set_ciphers(b, ctx);
-    if (rc == 0) rc = set_curves(b, ctx);
-    if (rc == 0) rc = set_authorities(b, ctx);
-    if (rc == 0 && pair != NULL) rc = set_pair(b, ctx, pair);
-    if (rc == 0) return ctx;
-    SSL_CTX_free(ctx);
-    return NULL;
-}
 
 /* ---- a generation ---- */
 
@@ -227,7 +66,7 @@ static int on_server_name(SSL *ssl, int *alert, void *ctx)
     (void)alert;
     for (size_t i = 0; name != NULL && i < c->now.count; i++) {
         X509 *cert = SSL_CTX_get0_certificate(c->now.accepts[i]);
-        if (X509_check_host(cert, name, 0, 0, NULL) != 1) continue;
+        if (!tls_names_has_host(cert, name)) continue;
         SSL_set_SSL_CTX(ssl, c->now.accepts[i]);
         break;
     }
@@ -242,38 +81,27 @@ static int64_t expiry_s(const SSL_CTX *ctx)
     return timegm(&end);
 }
 
-/* An authority was replaced by one of the same name: who signed the old certificates is unknown now.
- * Where these don't say whose key it was, OpenSSL would tell the client of a 'decrypt error'. */
-static int on_verified(int ok, X509_STORE_CTX *chain)
-{
-    if (X509_STORE_CTX_get_error(chain) == X509_V_ERR_CERT_SIGNATURE_FAILURE)
-        X509_STORE_CTX_set_error(chain, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY);
-    return ok;
-}
-
-static int generation_make(struct tls_conf *c, struct build *b, struct generation *g)
+static int generation_make(struct tls_conf *c, struct tls_context_build *b, struct generation *g)
 {
     const struct tls_conf_options *o = b->o;
     *g = (struct generation){.expires_s = INT64_MAX};
     if (o->pair_count == 0 || o->pair_count > TLS_CONF_PAIRS_MAX) {
-        build_error(b, "missing certificate: set cert_file and key_file", NULL);
+        snprintf(b->error, b->error_bytes, "missing certificate: set cert_file and key_file");
         return E_INVAL;
     }
     for (size_t i = 0; i < o->pair_count; i++) {
-        SSL_CTX *ctx = make_context(b, TLS_server_method(), &o->pairs[i]);
+        SSL_CTX *ctx = tls_context_new(b, false, &o->pairs[i]);
         if (ctx == NULL) goto unfit;
         g->accepts[g->count++] = ctx;
-        int mode = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-        SSL_CTX_set_verify(ctx, mutual(o) ? mode : SSL_VERIFY_NONE, on_verified);
         int64_t end_s = expiry_s(ctx);
         if (end_s < g->expires_s) g->expires_s = end_s;
     }
     SSL_CTX_set_tlsext_servername_callback(g->accepts[0], on_server_name);
     SSL_CTX_set_tlsext_servername_arg(g->accepts[0], c);
+    g->trust = b->authorities + o->insecure;
     if (!o->dials) return 0;
-    g->dials = make_context(b, TLS_client_method(), &o->pairs[0]);
+    g->dials = tls_context_new(b, true, &o->pairs[0]);
     if (g->dials == NULL) goto unfit;
-    SSL_CTX_set_verify(g->dials, o->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     return 0;
 unfit:
     generation_free(g);
@@ -313,8 +141,8 @@ static void warn_of_expiry(struct tls_conf *c)
     if (c->warned.ns != 0 && now.ns - c->warned.ns < TLS_CONF_WARN_NS) return;
     c->warned = now;
     LOG_CODE(WRN, LOG_CERT_EXPIRY,
-             days < 0 ? "The %s certificate has expired (%d days)"
-                      : "The %s certificate expires in %d days",
+             days < 0 ? "The %s certificate has expired (%d days); renew it"
+                      : "The %s certificate expires in %d days; renew it",
              c->name, days);
 }
 
@@ -324,7 +152,7 @@ static void on_watch(struct env_timer *t)
     char error[512];
     uint64_t digest = files_digest(&c->o);
     if (digest != c->files) {
-        struct build b = {.o = &c->o, .error = error, .error_bytes = sizeof error};
+        struct tls_context_build b = {.o = &c->o, .error = error, .error_bytes = sizeof error};
         struct generation next;
         if (generation_make(c, &b, &next) == 0) {
             generation_free(&c->now);
@@ -335,7 +163,8 @@ static void on_watch(struct env_timer *t)
         } else if (digest != c->failed_files) {
             /* A key that comes after its certificate changes the digest once more. */
             c->failed_files = digest;
-            LOG_CODE(WRN, LOG_CERT_RELOAD, "%s TLS: %s; the certificate before stays in use",
+            LOG_CODE(WRN, LOG_CERT_RELOAD, 
+                     "%s TLS: %s; the previous certificate stays in use until the files are fixed",
                      c->name, error);
         }
     }
@@ -387,13 +216,12 @@ static void keep_options(struct tls_conf *c, const struct tls_conf_options *o)
     c->o = mine;
 }
 
-static int check_pins(struct build *b)
+static int check_pins(struct tls_context_build *b)
 {
     for (size_t i = 0; i < b->o->pinned_certs.count; i++) {
         const char *pin = b->o->pinned_certs.at[i];
         if (strlen(pin) == 64 && strspn(pin, "0123456789abcdefABCDEF") == 64) continue;
-        ERR_clear_error();
-        build_error(b, "pinned_certs: not a SHA-256 in hex:", pin);
+        snprintf(b->error, b->error_bytes, "pinned_certs: not a SHA-256 in hex: %s", pin);
         return E_INVAL;
     }
     return 0;
@@ -401,7 +229,7 @@ static int check_pins(struct build *b)
 
 int tls_conf_check(const struct tls_conf_options *o, char *error, size_t error_bytes)
 {
-    struct build b = {.o = o, .error = error, .error_bytes = error_bytes};
+    struct tls_context_build b = {.o = o, .error = error, .error_bytes = error_bytes};
     struct generation made;
     int rc = check_pins(&b);
     if (rc == 0) rc = generation_make(NULL, &b, &made);
@@ -411,7 +239,7 @@ int tls_conf_check(const struct tls_conf_options *o, char *error, size_t error_b
 
 int tls_conf_reload(struct tls_conf *c, const struct tls_conf_options *o, char *error, size_t bytes)
 {
-    struct build b = {.o = o, .error = error, .error_bytes = bytes};
+    struct tls_context_build b = {.o = o, .error = error, .error_bytes = bytes};
     struct generation next;
     uint64_t digest = files_digest(o);
     int rc = check_pins(&b);
@@ -437,6 +265,8 @@ int tls_conf_new(struct env *env,
     c->name = name;
     env_timer_init(env, &c->watch, on_watch);
     list_init(&c->queue.waiting);
+    list_init(&c->open.checked);
+    list_init(&c->open.unchecked);
     int rc = tls_conf_reload(c, o, error, error_bytes);
     if (rc == 0) {
         *out = c;
@@ -452,6 +282,7 @@ void tls_conf_free(struct tls_conf *c)
     env_timer_stop(&c->watch);
     CHECK(list_empty(&c->queue.waiting));
     if (c->queue.next.env != NULL) env_timer_stop(&c->queue.next);
+    if (c->open.next.env != NULL) env_timer_stop(&c->open.next);
     list_remove(&c->queue.turn_end.node);
     generation_free(&c->now);
     arena_free(&c->arena);
@@ -459,6 +290,24 @@ void tls_conf_free(struct tls_conf *c)
 }
 
 /* ---- what others ask ---- */
+
+bool tls_conf_lacks(const char *name)
+{
+    static const char *const names[] = {
+        "TLS_RSA_WITH_RC4_128_SHA",
+        "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
+        "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
+        "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
+        "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
+        "X25519MLKEM768",
+        "SecP256r1MLKEM768",
+        "SecP384r1MLKEM1024",
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (strcmp(name, names[i]) == 0) return true;
+    }
+    return false;
+}
 
 int tls_conf_days(const struct tls_conf *c)
 {
@@ -484,7 +333,7 @@ uint64_t tls_conf_timeout_ns(const struct tls_conf *c)
 
 bool tls_conf_verifies(const struct tls_conf *c)
 {
-    return c->o.verify || c->o.verify_and_map || c->o.dials;
+    return tls_context_mutual(&c->o);
 }
 
 bool tls_conf_maps(const struct tls_conf *c)
@@ -521,6 +370,16 @@ struct tls_conf_queue *tls_conf_queue(struct tls_conf *c)
     return &c->queue;
 }
 
+struct tls_conf_open *tls_conf_open(struct tls_conf *c)
+{
+    return &c->open;
+}
+
+uint64_t tls_conf_trust(const struct tls_conf *c)
+{
+    return c->now.trust;
+}
+
 struct env *tls_conf_env(struct tls_conf *c)
 {
     return c->env;
@@ -544,11 +403,9 @@ SSL *tls_conf_session(struct tls_conf *c, const char *host)
         return ssl;
     }
     SSL_set_connect_state(ssl);
-    bool address = is_address(host);
-    if (!address) SSL_set_tlsext_host_name(ssl, host);
-    if (c->o.insecure) return ssl;
-    int ok = address ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host)
-                     : SSL_set1_host(ssl, host);
+    /* tls_context.c verifies a name, OpenSSL an address. */
+    long ok = is_address(host) ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host)
+                               : SSL_set_tlsext_host_name(ssl, host);
     CHECK(ok == 1);
     return ssl;
 }
@@ -571,4 +428,39 @@ bool tls_conf_pinned(const struct tls_conf *c, SSL *ssl)
         if (strcasecmp(hex, c->o.pinned_certs.at[i]) == 0) return true;
     }
     return false;
+}
+
+/* Dates are not checked: a reload must not cut off a node whose certificate was renewed late. */
+static bool chain_is_trusted(const SSL_CTX *ctx, SSL *ssl, X509 *cert)
+{
+    X509_STORE_CTX *chain = X509_STORE_CTX_new();
+    CHECK(chain != NULL);
+    bool ok = X509_STORE_CTX_init(chain, SSL_CTX_get_cert_store(ctx), cert,
+                                  SSL_get_peer_cert_chain(ssl)) == 1;
+    X509_STORE_CTX_set_flags(chain, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
+    ok = ok && X509_verify_cert(chain) == 1;
+    X509_STORE_CTX_free(chain);
+    ERR_clear_error();
+    return ok;
+}
+
+static bool suite_is_offered(const SSL_CTX *ctx, const SSL *ssl)
+{
+    STACK_OF(SSL_CIPHER) *offered = SSL_CTX_get_ciphers(ctx);
+    uint32_t used = SSL_CIPHER_get_id(SSL_get_current_cipher(ssl));
+    for (int i = 0; i < sk_SSL_CIPHER_num(offered); i++) {
+        if (SSL_CIPHER_get_id(sk_SSL_CIPHER_value(offered, i)) == used) return true;
+    }
+    return false;
+}
+
+bool tls_conf_still_admits(const struct tls_conf *c, SSL *ssl, uint64_t trust)
+{
+    SSL_CTX *ctx = SSL_is_server(ssl) ? c->now.accepts[0] : c->now.dials;
+    int mode = SSL_CTX_get_verify_mode(ctx);
+    X509 *cert = SSL_get0_peer_certificate(ssl);
+    if (SSL_version(ssl) < SSL_CTX_get_min_proto_version(ctx)) return false;
+    if (!suite_is_offered(ctx, ssl) || !tls_conf_pinned(c, ssl)) return false;
+    if (cert == NULL) return (mode & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) == 0;
+    return mode == SSL_VERIFY_NONE || trust == c->now.trust || chain_is_trusted(ctx, ssl, cert);
 }

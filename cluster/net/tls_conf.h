@@ -1,10 +1,10 @@
 /* tls_conf.h - certificates and rules of TLS for one listener or for cluster links, as OpenSSL
  * contexts that can be exchanged while running.
  *
- * Connections keep the context they were made with; a reload, or files that changed on disk (a
- * renewed certificate), concern those to come. What can't be loaded leaves the old one in place.
- * No session tickets: who was let in once is verified again. Thread: loop.
- * Source: protocol reference, 3.2 and 14.3. */
+ * A connection keeps the context that it was made with. A reload, or a file that changed on disk,
+ * makes a context for new connections; if that fails, the old one stays. After a reload,
+ * sock_tls_recheck applies the new rules to open connections. There are no session tickets, so each
+ * connection is verified. Thread: loop. */
 #pragma once
 
 #include "store/base/env.h"
@@ -26,10 +26,12 @@ struct tls_conf_options {
     size_t pair_count;
     const char *ca_file;         /* NULL: the system's */
     bool verify, verify_and_map; /* a client must show a certificate; it says which user that is */
+    bool verify_optional;        /* A client needs no certificate, but one it shows is verified. */
+    bool allow_insecure_suites;  /* cipher_suites may name suites without forward secrecy. */
     bool dials;                  /* also connects, with the first pair: cluster links */
     bool insecure;               /* whom it dials isn't verified */
     const char *min_version;     /* "1.2" (NULL too) or "1.3" */
-    struct tls_conf_texts cipher_suites, curve_preferences; /* IANA's and Go's names; none: all */
+    struct tls_conf_texts cipher_suites, curve_preferences; /* IANA's and Go's names; none: Go's */
     struct tls_conf_texts pinned_certs; /* SHA-256 of public keys, hex; none: any */
     uint64_t timeout_ns;                /* of a handshake; 0: 2 s */
     uint64_t rate_max;                  /* handshakes a second; 0: any number */
@@ -53,6 +55,8 @@ NODISCARD int tls_conf_reload(struct tls_conf *c,
                               size_t error_bytes);
 /* Would these options do? Loads the files and drops them. E_INVAL. */
 NODISCARD int tls_conf_check(const struct tls_conf_options *o, char *error, size_t error_bytes);
+/* Is this a cipher suite or curve that Go has and OpenSSL lacks? It is left out of its list. */
+bool tls_conf_lacks(const char *name);
 /* Logs when the certificates expire, then looks at the files from time to time, until
  * tls_conf_free. */
 void tls_conf_watch(struct tls_conf *c);

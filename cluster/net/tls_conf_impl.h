@@ -28,6 +28,16 @@ struct tls_conf_queue {
     struct env_timer next;     /* the next turn's share */
 };
 struct tls_conf_queue *tls_conf_queue(struct tls_conf *c);
+/* The connections whose handshake is done, for sock_tls_recheck. */
+struct tls_conf_open {
+    struct list checked, unchecked;
+    struct env_timer next; /* Continues the recheck in a later event-loop iteration. */
+};
+struct tls_conf_open *tls_conf_open(struct tls_conf *c);
+/* Returns a digest of the rules by which a peer's certificate is verified now. */
+uint64_t tls_conf_trust(const struct tls_conf *c);
+/* Would the present rules admit this open connection? trust: tls_conf_trust when it was verified. */
+bool tls_conf_still_admits(const struct tls_conf *c, SSL *ssl, uint64_t trust);
 struct env *tls_conf_env(struct tls_conf *c);
 /* A connection's state; the caller frees it. host: whom it dials, NULL: it was accepted. */
 SSL *tls_conf_session(struct tls_conf *c, const char *host);
