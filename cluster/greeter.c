@@ -8,6 +8,7 @@
 #include "cluster/gossip.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/peer.h"
+#include "cluster/route_gate.h"
 #include "cluster/routes.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
@@ -20,7 +21,8 @@ static void greeter_ended(struct link *l, enum hello_reason reason)
 {
     struct route *route = l->route;
     l->route = NULL;
-    if (route != NULL) routes_failed(route, reason);
+    /* REASON_NONE makes the route try again soon. */
+    if (route != NULL) routes_failed(route, reason == REASON_CHECKING ? REASON_NONE : reason);
     bool half = l->dialed && l->kind == HELLO_DATA && l->peer->session == l->session;
     if (half) peer_drop(l->peer, REASON_HALF, false);
 }
@@ -42,12 +44,32 @@ static const char *greeter_who(const struct link *l, char *out, size_t bytes)
     return out;
 }
 
-static void greeter_greet(struct link *l)
+/* Returns this node's greeting to the route, or to any node if r is NULL. */
+static struct hello greeter_hello(const struct cluster *c, const struct route *r)
+{
+    struct hello h = cluster_hello(c);
+    struct route_gate *gate = c->o.gate;
+    if (gate != NULL) gate->present(gate, r == NULL ? NULL : r->host, r == NULL ? 0 : r->port, &h);
+    return h;
+}
+
+static void greeter_greet(struct link *l, const struct route *r)
+{
+    struct hello h = greeter_hello(l->cluster, r);
+    h.link = l->kind;
+    h.session = l->session;
+    if (l->kind == HELLO_DATA) h.target = text_of(l->peer->pub.name);
+    link_hello(l, &h);
+}
+
+/* Answers a greeting whose credentials were accepted. The dialer expects its own ones back. */
+static void greeter_answer(struct link *l, const struct hello *theirs)
 {
     struct hello h = cluster_hello(l->cluster);
     h.link = l->kind;
     h.session = l->session;
-    if (l->kind == HELLO_DATA && l->dialed) h.target = text_of(l->peer->pub.name);
+    h.user = theirs->user;
+    h.password = theirs->password;
     link_hello(l, &h);
 }
 
@@ -57,6 +79,7 @@ static struct link *greeter_new(struct cluster *c, struct sock *s, const char *h
     const struct sock_tls_options tls = {.conf = c->o.tls, .host = host};
     if (c->o.tls != NULL) s = sock_tls_new(s, &tls);
     struct link *l = link_new(c, c->o.env, s, &cluster_link_ops);
+    if (c->o.gate != NULL && c->o.gate->timeout_ns != 0) l->greeting_ns = c->o.gate->timeout_ns;
     if (c->o.tls != NULL) l->greeting_ns += tls_conf_timeout_ns(c->o.tls);
     list_push_back(&c->links, &l->node);
     return l;
@@ -79,7 +102,7 @@ static void greeter_make_room(struct cluster *c)
 void greeter_accepted(void *cluster, struct sock *s)
 {
     struct cluster *c = cluster;
-    if (c->closing) {
+    if (c->closing || (c->o.tls != NULL && !tls_conf_admit(c->o.tls))) {
         s->ops->close(s);
         return;
     }
@@ -94,7 +117,7 @@ void greeter_dialed(struct route *r, struct sock *s)
     l->kind = HELLO_CONTROL;
     l->route = r;
     r->link = l;
-    greeter_greet(l);
+    greeter_greet(l, r);
 }
 
 void greeter_dialed_data(struct route *r, struct peer *p, struct sock *s)
@@ -104,16 +127,23 @@ void greeter_dialed_data(struct route *r, struct peer *p, struct sock *s)
     l->kind = HELLO_DATA;
     l->peer = p;
     l->session = p->session;
-    greeter_greet(l);
+    greeter_greet(l, r);
 }
 
 /* ---- decisions ---- */
 
+/* These reasons are part of normal operation and are not logged. */
+static bool reason_is_routine(enum hello_reason reason)
+{
+    return reason == REASON_SELF || reason == REASON_DUPLICATE || reason == REASON_STALE ||
+           reason == REASON_STOPPING || reason == REASON_REPLACED || reason == REASON_CHECKING ||
+           reason == REASON_RELOADED;
+}
+
 static void greeter_refuse(struct link *l, enum hello_reason reason)
 {
     char who[400];
-    bool quiet = reason == REASON_SELF || reason == REASON_DUPLICATE || reason == REASON_STALE;
-    if (!quiet)
+    if (!reason_is_routine(reason))
         cluster_log_refusal(l->cluster, greeter_who(l, who, sizeof who), reason, "is refused");
     greeter_end(l, HELLO_REFUSE, reason);
 }
@@ -133,11 +163,11 @@ static void greeter_arbitrate(struct link *l, struct peer *p)
     peer_link_open(p, l);
 }
 
-static void greeter_control(struct link *l, struct peer *p)
+static void greeter_control(struct link *l, struct peer *p, const struct hello *h)
 {
     l->peer = p;
     if (l->route != NULL) routes_identify(l->route, p);
-    if (!l->dialed) greeter_greet(l);
+    if (!l->dialed) greeter_answer(l, h);
     if (peer_arbiter(p)) greeter_arbitrate(l, p);
 }
 
@@ -153,7 +183,7 @@ static void greeter_data(struct link *l, struct peer *p, const struct hello *h)
     }
     l->session = h->session;
     l->peer = p;
-    if (!l->dialed) greeter_greet(l);
+    if (!l->dialed) greeter_answer(l, h);
     peer_link_open(p, l);
 }
 
@@ -169,22 +199,67 @@ static bool greeter_id_taken(struct cluster *c, const struct peer *p, const stru
     return false;
 }
 
+static bool has_older_peer(struct cluster *c)
+{
+    for (struct cluster_peer *p = NULL; (p = cluster_peer_next(c, p)) != NULL;) {
+        if (p->up && p->level < c->o.level) return true;
+    }
+    return false;
+}
+
+/* Lets the gate check a dialer's credentials. If they pass, *self gets the same ones, so that
+ * handshake_judge finds no difference. */
+static enum hello_reason greeter_login(struct link *l, const struct hello *h, struct hello *self)
+{
+    struct route_gate *gate = l->cluster->o.gate;
+    if (gate == NULL || l->dialed) return REASON_NONE;
+    switch (gate->check(gate, h, l->sock, has_older_peer(l->cluster))) {
+    case ROUTE_DENY:
+        return REASON_AUTH;
+    case ROUTE_RETRY:
+        return REASON_CHECKING;
+    case ROUTE_ADMIT:
+        break;
+    }
+    self->user = h->user;
+    self->password = h->password;
+    return REASON_NONE;
+}
+
+/* May this greeting make the node exit, by claiming to come from its successor? Without a password
+ * or TLS any process can claim that. Then the greeting counts only if it answers a route that this
+ * node dialled, or if it has this node's id, which takes its store. */
+static bool greeter_may_fence(const struct link *l, const struct hello *h)
+{
+    const struct cluster *c = l->cluster;
+    bool authenticated = c->o.tls != NULL || greeter_hello(c, NULL).password.bytes != 0;
+    return authenticated || l->dialed || h->id == c->o.id;
+}
+
+static void greeter_turn_down(struct link *l, const struct hello *h, struct handshake_verdict v)
+{
+    struct cluster *c = l->cluster;
+    node_id from = h->id;
+    bool fenced = v.fenced && greeter_may_fence(l, h);
+    if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
+    /* The older process of a name learns that from our greeting, not from a bare refusal. */
+    bool older = v.refuse == REASON_FENCED && text_equal(h->name, text_of(c->o.node_name));
+    if (!l->dialed && (older || v.refuse == REASON_EPOCH)) greeter_answer(l, h);
+    greeter_refuse(l, v.refuse);
+    if (fenced && c->o.on_fenced != NULL) c->o.on_fenced(c->o.ctx);
+    if (v.left && c->o.on_left != NULL) c->o.on_left(c->o.ctx, from);
+}
+
 static void greeter_judge(struct link *l, const struct hello *h)
 {
     struct cluster *c = l->cluster;
-    struct hello self = cluster_hello(c);
+    struct hello self = greeter_hello(c, NULL);
     struct peer *p = peer_by_name(c, h->name);
     struct handshake_known known = peer_known(p, env_mono(l->env));
-    struct handshake_verdict v = handshake_judge(&self, &known, h);
-    if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
+    struct handshake_verdict v = {.refuse = greeter_login(l, h, &self)};
+    if (v.refuse == REASON_NONE) v = handshake_judge(&self, &known, h);
     if (v.refuse != REASON_NONE) {
-        node_id from = h->id;
-        /* Who is the older one learns that from our greeting, not from a bare refusal. */
-        bool older = v.refuse == REASON_FENCED && text_equal(h->name, self.name);
-        if (!l->dialed && (older || v.refuse == REASON_EPOCH)) greeter_greet(l);
-        greeter_refuse(l, v.refuse);
-        if (v.fenced && c->o.on_fenced != NULL) c->o.on_fenced(c->o.ctx);
-        if (v.left && c->o.on_left != NULL) c->o.on_left(c->o.ctx, from);
+        greeter_turn_down(l, h, v);
         return;
     }
     if (h->level < c->required) {
@@ -209,7 +284,7 @@ static void greeter_judge(struct link *l, const struct hello *h)
         return;
     }
     gossip_greeted(p, l->remote, h->listen);
-    greeter_control(l, p);
+    greeter_control(l, p, h);
 }
 
 /* ---- frames ---- */
@@ -250,10 +325,7 @@ static void on_refuse(struct link *l, const struct hello *h)
         return;
     }
     char who[400];
-    bool quiet = h->reason == REASON_SELF || h->reason == REASON_DUPLICATE ||
-                 h->reason == REASON_STALE || h->reason == REASON_STOPPING ||
-                 h->reason == REASON_REPLACED;
-    if (!quiet)
+    if (!reason_is_routine(h->reason))
         cluster_log_refusal(l->cluster, greeter_who(l, who, sizeof who), h->reason,
                             "refuses this node");
     if (h->reason == REASON_SELF && l->route != NULL) routes_self(l->route);
@@ -313,4 +385,17 @@ void greeter_failed(struct link *l, int rc)
     }
     link_close_text(l, foreign_text);
     greeter_ended(l, REASON_MALFORMED);
+}
+
+void route_gate_recheck(struct cluster *c)
+{
+    if (c->o.gate == NULL || !c->o.gate->changed) return;
+    c->o.gate->changed = false;
+    LIST_FOREACH_SAFE (n, next, &c->links) {
+        struct link *l = CONTAINER_OF(n, struct link, node);
+        if (l->state == LINK_GREETING) greeter_end(l, HELLO_BYE, REASON_RELOADED);
+        /* At the end of the event-loop iteration: the reload may have been requested over it. */
+        if (l->state == LINK_OPEN) l->peer->failing = REASON_RELOADED;
+    }
+    cluster_turn(c);
 }

@@ -9,7 +9,8 @@
  *   GREET data, session ----------> open, if that session is still the current one
  *   open  <------------------------ GREET data, session
  *
- * With cluster.tls all of this is inside TLS, each side with a certificate.
+ * With cluster.tls all of this is inside TLS, each side with a certificate. The acceptor checks
+ * the dialer's credentials (route_gate.h) and repeats them in its answer.
  * Thread: loop. */
 #pragma once
 

@@ -2,7 +2,8 @@
  *
  *   u32 magic | u16 version | u8 kind | u8 reason or link | then, by kind:
  *   greet:  u64 session, id, incarnation, boots | u32 level, epoch | cluster, name, user, password,
- * client_urls, target, listen, each u16 bytes and text | u8 1, of a bystander only
+ * client_urls, target, listen, each u16 bytes and text | u8 bystander | url_user,
+ * url_password. The last three may be missing, as they are before feature level 4.
  *   accept: u64 session
  *
  * What follows in a longer body is ignored: later versions may say more. */
@@ -13,7 +14,6 @@
 
 #define HANDSHAKE_MAGIC UINT32_C(0x31544e47) /* "GNT1" */
 #define HANDSHAKE_VERSION 1
-#define HANDSHAKE_NAME_BYTES 255 /* as cluster_peer's arrays, less the 0 */
 #define HANDSHAKE_URLS_BYTES 1023
 #define HANDSHAKE_LISTEN_BYTES 270
 
@@ -40,7 +40,10 @@ static void greet_encode(struct writer *w, const struct hello *h)
                                  h->client_urls, h->target, h->listen};
     for (const struct text *t = texts; t < ARRAY_END(texts); t++)
         writer_text16(w, *t);
-    if (h->bystander) writer_u8(w, 1);
+    if (h->bystander || h->url_password.bytes != 0) writer_u8(w, h->bystander);
+    if (h->url_password.bytes == 0) return;
+    writer_text16(w, h->url_user);
+    writer_text16(w, h->url_password);
 }
 
 void handshake_encode(struct writer *w, const struct hello *h)
@@ -79,6 +82,13 @@ static int greet_decode(struct reader *r, struct hello *out)
     out->listen = reader_text16(r);
     if (out->listen.bytes > HANDSHAKE_LISTEN_BYTES) return E_MALFORMED;
     out->bystander = reader_left(r) != 0 && reader_u8(r) == 1;
+    struct reader rest = *r; /* What doesn't decode here is an addition of a later version. */
+    struct text url_user = reader_text16(&rest), url_password = reader_text16(&rest);
+    if (!rest.bad && url_password.bytes != 0 &&
+        memchr(url_password.at, 0, url_password.bytes) == NULL) {
+        out->url_user = url_user;
+        out->url_password = url_password;
+    }
     if (out->id == 0 || out->name.bytes == 0 || out->link > HELLO_DATA) return E_MALFORMED;
     return r->bad ? E_MALFORMED : 0;
 }

@@ -12,8 +12,9 @@
 #include "store/base/writer.h"
 
 #define HANDSHAKE_BYTES_MAX 4096 /* one frame before the handshake is over; names and URLs fit */
+#define HANDSHAKE_NAME_BYTES 255 /* Longest name, user or password in a greeting. */
 /* A node that went is fenced by its successor for so long after that was last here. */
-#define HANDSHAKE_FENCE_NS (600 * NS_PER_S)
+#define HANDSHAKE_FENCE_NS (20 * NS_PER_S)
 
 enum hello_kind { HELLO_GREET = 1, HELLO_REFUSE, HELLO_ACCEPT, HELLO_BYE, HELLO_KINDS };
 enum hello_link { HELLO_CONTROL, HELLO_DATA };
@@ -23,7 +24,7 @@ enum hello_link { HELLO_CONTROL, HELLO_DATA };
     X(NONE, "no reason given")                                                                     \
     X(MALFORMED, "the handshake can't be read")                                                    \
     X(VERSION, "it speaks another version of the cluster protocol")                                \
-    X(AUTH, "cluster user or password are wrong")                                                  \
+    X(AUTH, "cluster user or password are wrong, or its certificate has another name")                                                  \
     X(CLUSTER, "it belongs to another cluster")                                                    \
     X(SELF, "this is the same node")                                                               \
     X(NAME_TAKEN, "duplicate server name: another node of this name is connected")                 \
@@ -40,7 +41,9 @@ enum hello_link { HELLO_CONTROL, HELLO_DATA };
     X(TLS, "the TLS handshake failed")                                                             \
     X(LEVEL, "its version is older than what this cluster has stored: upgrade it")                 \
     X(EPOCH, "the data of one was recovered without the other")                                    \
-    X(OUTDATED, "its data is older than what it had: was its store put back from a copy?")
+    X(OUTDATED, "its data is older than what it had: was its store put back from a copy?")         \
+    X(CHECKING, "the password is being checked; the next attempt gets the result")                 \
+    X(RELOADED, "a reload changed the cluster's credentials or permissions")
 
 enum hello_reason {
 #define HELLO_REASON_ROW(name, text) REASON_##name,
@@ -65,6 +68,7 @@ struct hello {
     struct text target; /* whom a data link is for; empty: whoever answers */
     struct text listen; /* host:port to dial; without host: where the greeting came from */
     bool bystander;     /* takes no part in the Raft group */
+    struct text url_user, url_password; /* From the dialled route's URL; empty: none. */
 };
 
 void handshake_encode(struct writer *w, const struct hello *h);
