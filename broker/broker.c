@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "broker/client/account_conns.h"
 #include "broker/client/conn.h"
 #include "broker/client/strangers.h"
 #include "broker/client/ws.h"
@@ -26,6 +27,7 @@
 #include "broker/urls.h"
 #include "cluster/interest.h"
 #include "cluster/relay.h"
+#include "cluster/route_gate.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
@@ -53,6 +55,7 @@ struct broker {
     struct listener *listener;
     struct engine *engine;
     struct interest *interest;
+    struct account_conns account_conns;
     struct monitor monitor;
     struct http *http, *https;
     struct ws *ws; /* NULL: off */
@@ -72,31 +75,37 @@ struct broker {
 
 /* ---- peers ---- */
 
-static void on_interest_each(void *ctx,
-                             struct account *a,
-                             struct text subject,
-                             struct text queue,
-                             uint32_t count)
-{
-    const struct interest_row row = {
-        .account = text_of(a->name), .subject = subject, .queue = queue, .count = count};
-    if (text_equal(queue, ROUTER_ENGINE))
-        interest_tell_bystanders(ctx, &row);
-    else
-        interest_tell(ctx, &row);
-}
-
 static void
 on_interest(void *ctx, struct account *a, struct text subject, struct text queue, uint32_t count)
 {
-    struct broker *b = ctx;
-    if (b->interest != NULL) on_interest_each(b->interest, a, subject, queue, count);
+    const struct broker *b = ctx;
+    const struct interest_row row = {
+        .account = text_of(a->name), .subject = subject, .queue = queue, .count = count};
+    if (b->interest == NULL || !permissions_publish(b->o->route_permissions, subject)) return;
+    if (text_equal(queue, ROUTER_ENGINE))
+        interest_tell_bystanders(b->interest, &row);
+    else
+        interest_tell(b->interest, &row);
+}
+
+static void on_counted(void *ctx, const struct account *a)
+{
+    const struct broker *b = ctx;
+    account_conns_report(b->interest, a);
+}
+
+static void report_counts(struct broker *b)
+{
+    for (struct account *a = NULL; (a = accounts_next(b->o->accounts, a)) != NULL;)
+        account_conns_report(b->interest, a);
 }
 
 static void on_peer_wants_all(void *ctx, struct interest *i)
 {
     struct broker *b = ctx;
-    router_interest_each(b->router, on_interest_each, i);
+    b->interest = i; /* interest_new calls this before it returns. */
+    router_interest_each(b->router, on_interest, b);
+    report_counts(b);
 }
 
 /* A peer may know accounts that a reload gives this node only later. */
@@ -110,7 +119,11 @@ static void on_peer_row(void *ctx, node_id peer, const struct interest_row *row)
 {
     struct broker *b = ctx;
     struct account *a = peer_account(b, row->account);
-    if (a == NULL || !subject_valid(row->subject)) return;
+    bool filtered;
+    if (a == NULL || account_conns_take(&b->account_conns, peer, a, row)) return;
+    if (!subject_valid(row->subject)) return;
+    if (!permissions_subscribe(b->o->route_permissions, row->subject, (struct text){0}, &filtered))
+        return;
     if (b->engine != NULL && text_equal(row->queue, ROUTER_ENGINE)) return; /* we have our own */
     router_peer_interest(b->router, peer, a, row->subject, row->queue, row->count);
 }
@@ -119,6 +132,7 @@ static void on_peer_forget(void *ctx, node_id peer)
 {
     struct broker *b = ctx;
     router_peer_gone(b->router, peer);
+    account_conns_forget(&b->account_conns, peer);
     if (b->engine != NULL) engine_peer_lost(b->engine, peer);
 }
 
@@ -145,6 +159,15 @@ static bool on_full(void *ctx, node_id peer)
     return cluster_queued(b->parts.cluster, peer, CLUSTER_DATA) > BROKER_RELAYED_BYTES;
 }
 
+/* A peer's wildcard subscription may reach further than what may be exported. */
+static bool may_export(const struct permissions *p, const struct message *m)
+{
+    bool filtered;
+    struct text subject = m->deliver.bytes != 0 ? m->deliver : m->subject;
+    return permissions_subscribe(p, subject, (struct text){0}, &filtered) &&
+           permissions_deliver(p, subject, (struct text){0});
+}
+
 static void on_relay(void *ctx,
                      node_id peer,
                      const struct message *m,
@@ -153,6 +176,7 @@ static void on_relay(void *ctx,
                      size_t count)
 {
     struct broker *b = ctx;
+    if (b->o->route_permissions != NULL && !may_export(b->o->route_permissions, m)) return;
     const struct cluster_peer *to = m->trace == NULL ? NULL : cluster_peer(b->parts.cluster, peer);
     uint32_t hop = to == NULL ? 0 : trace_relayed(m->trace, to->name);
     const struct relay_message relayed = {.account = text_of(m->account->name),
@@ -187,7 +211,8 @@ static void on_relayed(void *ctx, node_id from, const struct relay_message *r)
 {
     struct broker *b = ctx;
     struct account *a = accounts_get(b->o->accounts, r->account);
-    if (a == NULL) return;
+    struct text route = r->deliver.bytes != 0 ? r->deliver : r->subject;
+    if (a == NULL || !permissions_publish(b->o->route_permissions, route)) return;
     struct message m = {.account = a,
                               .subject = r->subject,
                               .reply = r->reply,
@@ -263,6 +288,13 @@ static void on_trace_client(void *ctx, const struct conn *c, struct json_out *j)
     json_out_string(j, "name", c->name);
 }
 
+static void apply_imports(void *ctx)
+{
+    struct broker *b = ctx;
+    imports_apply(b->imports, b->o->accounts);
+    if (b->engine != NULL) engine_accounts_again(b->engine);
+}
+
 static void open_router(struct broker *b)
 {
     struct router_options ro = {.env = b->o->env,
@@ -281,6 +313,7 @@ static void open_router(struct broker *b)
                                        .self = b->parts.self,
                                        .cluster = b->o->cluster_name,
                                        .info = on_request_info,
+                                       .expired = apply_imports,
                                        .ctx = b};
     b->imports = imports_new(&io);
 }
@@ -329,6 +362,12 @@ static void open_engine(struct broker *b)
     engine_start(b->engine);
 }
 
+static void log_no_monitor(const char *scheme, int port, int rc)
+{
+    LOG_CODE(ERR, LOG_LISTEN, "Cannot listen on %s monitor port %d: %s; free it or choose another",
+             scheme, port, err_text(rc));
+}
+
 static int open_monitor(struct broker *b)
 {
     struct env *env = b->o->env;
@@ -344,10 +383,10 @@ static int open_monitor(struct broker *b)
     b->sys = sys_new(&b->monitor);
     int rc = 0;
     if (b->o->http_port >= 0) rc = http_open(&b->monitor, b->o->net, false, &b->http);
-    if (rc != 0) LOG(ERR, "http monitor port %d: %s", b->o->http_port, err_text(rc));
+    if (rc != 0) log_no_monitor("http", b->o->http_port, rc);
     if (rc != 0 || b->o->http_tls == NULL) return rc;
     rc = http_open(&b->monitor, b->o->net, true, &b->https);
-    if (rc != 0) LOG(ERR, "https monitor port %d: %s", b->o->https_port, err_text(rc));
+    if (rc != 0) log_no_monitor("https", b->o->https_port, rc);
     return rc;
 }
 
@@ -367,11 +406,13 @@ int broker_open(struct broker_options *o, const struct broker_parts *p, struct b
                                   .broker = o,
                                   .urls = on_urls,
                                   .client = on_client,
+                                  .counted = on_counted,
                                   .nobody = on_nobody,
                                   .full = on_full,
                                   .tracer = &b->tracer,
                                   .ctx = b};
     b->listener = listener_new(&lo);
+    account_conns_init(&b->account_conns, b->listener, p->self);
     if (o->websocket.host != NULL) b->ws = ws_new(b->listener);
     b->urls = (struct urls){.o = o, .listener = b->listener, .ws = b->ws, .cluster = p->cluster};
     b->strangers = strangers_new(o);
@@ -465,10 +506,11 @@ void broker_reload(struct broker *b)
 {
     b->monitor.config_ns = env_wall_ns(b->o->env);
     sys_accounts(b->sys);
-    imports_apply(b->imports, b->o->accounts);
-    if (b->engine != NULL) engine_accounts_again(b->engine);
+    apply_imports(b);
     urls_renew(&b->urls);
     listener_reload(b->listener);
+    report_counts(b);
+    if (b->parts.cluster != NULL) route_gate_recheck(b->parts.cluster);
 }
 
 /* ---- lame duck ---- */
@@ -501,6 +543,8 @@ static void broker_closed(struct env_defer *d)
     if (b->engine != NULL) engine_free(b->engine);
     if (b->parts.cluster != NULL) relay_on(b->parts.cluster, NULL, NULL);
     interest_free(b->interest);
+    b->interest = NULL;
+    account_conns_close(&b->account_conns);
     ws_free(b->ws);
     strangers_free(b->strangers);
     listener_free(b->listener);

@@ -31,7 +31,7 @@ void broker_options_complete(struct broker_options *o)
     default_u64(&o->auth_timeout_ns, 2 * NS_PER_S);
     default_u64(&o->lame_duck_duration_ns, 120 * NS_PER_S);
     default_u64(&o->lame_duck_grace_ns, 10 * NS_PER_S);
-    if (o->max_connections == 0) o->max_connections = 65536;
+    if (o->max_connections == 0 && !o->no_clients) o->max_connections = 65536;
     if (o->ping_max == 0) o->ping_max = 2;
     if (o->server_name == NULL) o->server_name = o->server_id;
     o->js_api_level = JS_API_LEVEL;

@@ -13,6 +13,7 @@ struct accounts;
 struct cluster_route;
 struct env;
 struct net;
+struct permissions;
 struct route_gate;
 struct stats_histogram;
 struct tls_conf;
@@ -35,6 +36,8 @@ struct broker_websocket {
     const char *const *origins; /* "https://example.com"; none: any */
     size_t origin_count;
     const struct broker_user *no_auth_user; /* here instead of the server's; NULL: that one */
+    const char *user, *password, *token;    /* Replace the server's on this port; NULL: none. */
+    uint64_t auth_timeout_ns, ping_interval_ns; /* 0: the server's. */
     const char *headers; /* added to the answer: lines that end in CRLF; NULL: none */
     /* Names of cookies that stand for what a CONNECT doesn't say; NULL: none. */
     const char *user_cookie, *pass_cookie, *token_cookie, *jwt_cookie;
@@ -63,9 +66,11 @@ struct broker_options {
     bool allow_non_tls;       /* plain clients are let in beside */
     const struct tls_conf *cluster_tls; /* of the links between nodes; for operators */
     struct route_gate *route_gate;      /* Checks the credentials of other nodes; NULL: none. */
+    const struct permissions *route_permissions; /* Publish: import; subscribe: export. NULL: all. */
     const char *client_advertise;
     uint64_t max_payload, max_control_line, max_pending;
     uint32_t max_connections;
+    bool no_clients; /* A max_connections of 0 is meant, and is not replaced by the default. */
     uint32_t room_connections;  /* as many have a descriptor, whatever max_connections; 0: any number */
     uint32_t max_subscriptions; /* of one connection; 0: any number */
     uint32_t max_sub_tokens;    /* of one subscription's subject; 0: any number */
@@ -81,6 +86,8 @@ struct broker_options {
     const char *token; /* NULL: none */
     const struct broker_user *no_auth_user; /* who a client without credentials is; NULL: nobody */
     struct account *no_auth_account; /* of clients of which nothing is asked; NULL: $G */
+    const char *default_jwt;         /* default_sentinel, for clients that send none; NULL: none. */
+    bool password_beside_tls; /* The single user has a password, so verify_and_map maps nobody. */
     bool auth_required;
     bool operator_mode; /* users show JWTs; accounts have claims */
     bool jetstream;

@@ -29,8 +29,11 @@ void accounts_free(struct accounts *a)
 {
     if (a == NULL) return;
     struct list_node *at;
-    while ((at = list_pop_front(&a->list)) != NULL)
-        free(CONTAINER_OF(at, struct account, in_table));
+    while ((at = list_pop_front(&a->list)) != NULL) {
+        struct account *account = CONTAINER_OF(at, struct account, in_table);
+        free(account->peers);
+        free(account);
+    }
     map_free(&a->by_name);
     free(a);
 }

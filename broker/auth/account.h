@@ -8,14 +8,24 @@
 #include "store/base/list.h"
 #include "store/base/map.h"
 #include "store/base/slice.h"
+#include "store/base/units.h"
+
+/* The connections that another node reported for an account. */
+struct account_peer {
+    node_id id;
+    uint32_t conns;
+};
 
 struct account {
     char name[256];
     struct list_node in_table;
     bool jetstream;         /* enabled for this account */
     bool system; /* system_account of the config, else $SYS; exactly one */
-    int64_t max_conns, max_subs, max_payload; /* -1: unlimited */
+    bool closed; /* no_system_account: other accounts get no imports from it. */
+    int64_t max_conns, max_subs, max_payload; /* In the cluster; per connection. -1: unlimited. */
     uint64_t conns, subs;                     /* subs: clients' */
+    struct account_peer *peers;               /* broker/client/account_conns.h */
+    size_t peer_count;
     int64_t max_memory, max_storage, max_streams, max_consumers, max_ack_pending; /* JetStream; -1: unlimited */
     int64_t memory_stream_bytes, storage_stream_bytes; /* of one stream; 0: no limit of its own */
     bool max_bytes_required;

@@ -6,6 +6,7 @@
 #include "broker/auth/auth_impl.h"
 #include "broker/auth/password.h"
 #include "cluster/net/tls_conf.h"
+#include "cluster/net/tls_names.h"
 #include "store/base/limits.h"
 
 struct auth *auth_new(struct env *env, const struct broker_options *o)
@@ -26,6 +27,16 @@ void auth_free(struct auth *a)
 bool auth_required(const struct auth *a)
 {
     return a->o->auth_required || a->o->user_count != 0 || a->o->token != NULL;
+}
+
+bool auth_websocket_overrides(const struct auth *a)
+{
+    return a->o->websocket.user != NULL || a->o->websocket.token != NULL;
+}
+
+static const char *websocket_secret(const struct broker_websocket *w)
+{
+    return w->token != NULL ? w->token : w->password != NULL ? w->password : "";
 }
 
 static bool is_nkey(const struct broker_user *u)
@@ -99,6 +110,7 @@ identity_of(const struct auth *a, const struct broker_user *user, enum auth_meth
     const char *secret = NULL;
     if (method == AUTH_USER && user != NULL) secret = user->password;
     if (method == AUTH_TOKEN) secret = a->o->token;
+    if (method == AUTH_WEBSOCKET) secret = websocket_secret(&a->o->websocket);
     if (user != NULL && user->account != NULL) account = user->account;
     if (account == NULL) account = accounts_global(a->o->accounts);
     return (struct auth_identity){
@@ -166,6 +178,16 @@ static enum auth_verdict check_nkey(struct auth *a, struct auth_request *r)
     return type_verdict(r, AUTH_OK);
 }
 
+static enum auth_verdict check_websocket(struct auth *a, struct auth_request *r)
+{
+    const struct broker_websocket *w = &a->o->websocket;
+    r->identity = identity_of(a, NULL, AUTH_WEBSOCKET);
+    r->identity.type = r->type;
+    if (w->token != NULL) return check_secret(a, r, w->token, r->token);
+    if (!password_equal(w->user, r->user)) return AUTH_DENIED;
+    return check_secret(a, r, websocket_secret(w), r->password);
+}
+
 static bool shows_nothing(const struct auth_request *r)
 {
     return r->user.bytes == 0 && r->token.bytes == 0 && r->nkey.bytes == 0 && r->jwt.bytes == 0;
@@ -178,6 +200,8 @@ enum auth_verdict auth_check(struct auth *a, struct auth_request *r)
     r->unknown = false;
     r->why = NULL;
     if (o->operator_mode) return auth_jwt_check(a, r);
+    r->identity.type = r->type;
+    if (r->type == CLAIMS_WEBSOCKET && auth_websocket_overrides(a)) return check_websocket(a, r);
     bool ws = r->type == CLAIMS_WEBSOCKET && o->websocket.no_auth_user != NULL;
     if (shows_nothing(r) && (ws || o->no_auth_user != NULL)) {
         r->identity = identity_of(a, ws ? o->websocket.no_auth_user : o->no_auth_user,
@@ -188,6 +212,7 @@ enum auth_verdict auth_check(struct auth *a, struct auth_request *r)
     if (o->user_count != 0 && r->user.at != NULL) return check_user(a, r);
     if (o->token != NULL) {
         r->identity = identity_of(a, NULL, AUTH_TOKEN);
+        r->identity.type = r->type;
         return r->token.at == NULL ? AUTH_DENIED : check_secret(a, r, o->token, r->token);
     }
     return auth_required(a) ? AUTH_DENIED : AUTH_OK;
@@ -200,39 +225,29 @@ user_again(const struct auth *a, struct text name, enum auth_method method)
 {
     if (method == AUTH_DEFAULT) return a->o->no_auth_user;
     if (method == AUTH_DEFAULT_WS) return a->o->websocket.no_auth_user;
-    if (method == AUTH_USER || method == AUTH_NKEY) return user_find(a, name, method == AUTH_NKEY);
+    if (method == AUTH_USER || method == AUTH_CERTIFICATE) return user_find(a, name, false);
+    if (method == AUTH_NKEY) return user_find(a, name, true);
     return NULL;
 }
 
-static const char *skip_blanks(const char *at)
-{
-    while (*at == ' ')
-        at++;
-    return at;
-}
-
-/* Subjects are written with and without blanks behind their commas. */
-static bool name_equal(const char *a, const char *b)
-{
-    while (*a == *b && *a != 0) {
-        bool comma = *a == ',';
-        a = comma ? skip_blanks(a + 1) : a + 1;
-        b = comma ? skip_blanks(b + 1) : b + 1;
-    }
-    return *a == *b;
-}
-
+/* A user whose subject has the certificate's order goes before one with another order. */
 enum auth_verdict auth_check_name(struct auth *a, struct auth_request *r, const char *name)
 {
+    const struct broker_user *found = NULL;
     for (size_t i = 0; i < a->o->user_count; i++) {
         const struct broker_user *user = &a->o->users[i];
-        if (is_nkey(user) || !name_equal(user->name, name)) continue;
-        r->unknown = false;
-        r->why = NULL;
-        r->identity = identity_of(a, user, AUTH_USER);
-        return type_verdict(r, AUTH_OK);
+        if (is_nkey(user) || !type_allowed(user, r->type)) continue;
+        if (strcmp(user->name, name) == 0 || tls_names_same_subject(user->name, name, false)) {
+            found = user;
+            break;
+        }
+        if (found == NULL && tls_names_same_subject(user->name, name, true)) found = user;
     }
-    return AUTH_DENIED;
+    if (found == NULL) return AUTH_DENIED;
+    r->unknown = false;
+    r->why = NULL;
+    r->identity = identity_of(a, found, AUTH_CERTIFICATE);
+    return type_verdict(r, AUTH_OK);
 }
 
 bool auth_again(const struct auth *a,
@@ -243,28 +258,35 @@ bool auth_again(const struct auth *a,
     const char *why;
     *now = *before;
     if (before->method == AUTH_JWT) {
-        bool stays = a->o->operator_mode && auth_jwt_again(a, before->claims, now, &why) &&
-                     now->account == before->account;
-        now->claims = before->claims;
-        return stays;
+        return a->o->operator_mode && auth_jwt_again(a, before, now, &why) &&
+               now->account == before->account;
     }
     *now = identity_of(a, user_again(a, user, before->method), before->method);
     now->type = before->type;
     if (a->o->operator_mode || now->account != before->account) return false;
+    const struct broker_websocket *w = &a->o->websocket;
+    bool overridden = before->type == CLAIMS_WEBSOCKET && auth_websocket_overrides(a);
+    if (overridden != (before->method == AUTH_WEBSOCKET)) return false;
     switch (before->method) {
+    case AUTH_WEBSOCKET:
+        return now->secret == before->secret && (w->user == NULL || password_equal(w->user, user));
     case AUTH_NOBODY:
         return !auth_required(a);
     case AUTH_TOKEN:
         return a->o->token != NULL && now->secret == before->secret;
     case AUTH_DEFAULT:
-    case AUTH_DEFAULT_WS:
+        if (before->type == CLAIMS_WEBSOCKET && w->no_auth_user != NULL) return false;
+        break;
     case AUTH_USER:
+        if (now->user != NULL && needs_certificate(a, now->user)) return false;
+        break;
+    case AUTH_DEFAULT_WS:
     case AUTH_NKEY:
+    case AUTH_CERTIFICATE:
     case AUTH_JWT:
-        return now->user != NULL && now->secret == before->secret &&
-               type_allowed(now->user, now->type);
+        break;
     }
-    return false;
+    return now->user != NULL && now->secret == before->secret && type_allowed(now->user, now->type);
 }
 
 void auth_pending_again(const struct auth *a, struct text user, struct auth_request *r)

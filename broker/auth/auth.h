@@ -25,7 +25,9 @@ enum auth_method {
     AUTH_USER,
     AUTH_NKEY,
     AUTH_TOKEN,
-    AUTH_JWT
+    AUTH_JWT,
+    AUTH_CERTIFICATE, /* verify_and_map */
+    AUTH_WEBSOCKET,   /* websocket.authorization */
 };
 
 struct auth_identity {
@@ -36,6 +38,7 @@ struct auth_identity {
     uint64_t secret; /* digest of what the config held then: a reload may have changed it */
     unsigned type;   /* how it is connected (claims.h); 0: CLAIMS_STANDARD */
     struct claims_user *claims;    /* AUTH_JWT: whoever keeps the identity frees it */
+    bool signed_nonce;             /* AUTH_JWT: the client proved that it holds the user's key. */
     int64_t expires_s;             /* since 1970; 0: never */
     bool account_expires;          /* then it is the account that does */
     int64_t max_subs, max_payload; /* -1: no limit of its own */
@@ -68,6 +71,8 @@ bool auth_cancel(struct auth_request *r);
 enum auth_verdict auth_check_name(struct auth *a, struct auth_request *r, const char *name);
 /* Must a client show credentials? INFO says so. */
 bool auth_required(const struct auth *a);
+/* Does websocket.authorization replace the server's credentials on that port? */
+bool auth_websocket_overrides(const struct auth *a);
 /* Do clients need something to sign? INFO gives it to them. */
 bool auth_signs(const struct auth *a);
 /* NKEY_NONCE_BYTES random bytes in base64, and a NUL. */

@@ -9,6 +9,7 @@ struct auth {
     const struct broker_options *o;
     uint64_t seed; /* of secrets' digests */
     struct password_queue *passwords;
+    struct claims_unused reported; /* Users' claims that have been named in the log. */
 };
 
 static inline int64_t auth_now_s(const struct auth *a)
@@ -19,8 +20,9 @@ static inline int64_t auth_now_s(const struct auth *a)
 /* ---- auth_jwt.c: operator mode ---- */
 /* Denied: r->why says it. */
 enum auth_verdict auth_jwt_check(struct auth *a, struct auth_request *r);
-/* The rights that claims give now; takes nothing over. False: none any more; *why. */
+/* Computes the rights that the claims give now to a connection that logged in as `before`, and takes
+ * nothing over. False: it has none any more; *why. */
 bool auth_jwt_again(const struct auth *a,
-                    struct claims_user *claims,
+                    const struct auth_identity *before,
                     struct auth_identity *now,
                     const char **why);

@@ -8,6 +8,7 @@
 
 #include "broker/auth/account.h"
 #include "broker/auth/claims_parts.h"
+#include "broker/core/subject.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 
@@ -30,12 +31,9 @@ static const struct json_in_table scope_table = {"UserScope", scope_fields,
 
 struct template_body {
     struct claims_rights_body rights;
-    struct text src, times;
 };
 static const struct json_in_field template_fields[] = {
     CLAIMS_RIGHTS_FIELDS(struct template_body),
-    {"src", JSON_IN_RAW, offsetof(struct template_body, src), 0, NULL},
-    {"times", JSON_IN_RAW, offsetof(struct template_body, times), 0, NULL},
 };
 static const struct json_in_table template_table = {"UserScope.template", template_fields,
                                                     ARRAY_COUNT(template_fields),
@@ -55,8 +53,6 @@ static const char *scope_fill(struct arena *a, struct text json, struct claims_k
         return "JWT with a signing key whose scope has {{functions}}: that is not supported";
     if (json_in_decode(a, s.template, &template_table, &t, &result) != 0)
         return "JWT with a malformed scope of a signing key";
-    if (t.src.bytes > 2 || t.times.bytes > 2)
-        return "JWT with a signing key whose scope has networks or times: that is not supported";
     return claims_rights(&t.rights, key);
 }
 
@@ -120,7 +116,7 @@ bool claims_valid_at(const struct jwt *j, int64_t now_s)
 /* ---- an operator ---- */
 
 struct operator_body {
-    struct text type, signing_keys, system_account;
+    struct text type, signing_keys, system_account, assert_server_version;
     int64_t version;
     bool strict_signing_key_usage;
 };
@@ -132,6 +128,7 @@ static const struct json_in_field operator_fields[] = {
     OPERATOR(type, JSON_IN_TEXT),
     OPERATOR(signing_keys, JSON_IN_RAW),
     OPERATOR(system_account, JSON_IN_TEXT),
+    OPERATOR(assert_server_version, JSON_IN_TEXT),
     OPERATOR(version, JSON_IN_I64),
     OPERATOR(strict_signing_key_usage, JSON_IN_BOOL),
 };
@@ -155,7 +152,8 @@ static const char *operator_fill(struct claims_operator *c)
         return "operator JWT that somebody else issued";
     c->strict = b.strict_signing_key_usage;
     c->system_account = b.system_account.bytes == 0 ? NULL : b.system_account.at;
-    return NULL;
+    c->server_version = b.assert_server_version.bytes == 0 ? NULL : b.assert_server_version.at;
+    return claims_table_check(&c->jwt, "operator");
 }
 
 int claims_operator_open(struct text token, struct claims_operator **out, const char **why)
@@ -233,11 +231,26 @@ static const struct json_in_table tiers_table = {"TieredLimits", tiers_fields,
                                                  ARRAY_COUNT(tiers_fields),
                                                  sizeof(struct tiers_body), JSON_IN_NO_HAS};
 
+/* An export's service_latency, or an account's trace. */
+struct sampled_body {
+    struct text subject;
+    struct text sampling; /* JSON: a percentage, or "headers". */
+};
+static const struct json_in_field sampled_fields[] = {
+    {"results", JSON_IN_TEXT, offsetof(struct sampled_body, subject), 0, NULL},
+    {"dest", JSON_IN_TEXT, offsetof(struct sampled_body, subject), 0, NULL},
+    {"sampling", JSON_IN_RAW, offsetof(struct sampled_body, sampling), 0, NULL},
+};
+static const struct json_in_table sampled_table = {"Sampled", sampled_fields,
+                                                   ARRAY_COUNT(sampled_fields),
+                                                   sizeof(struct sampled_body), JSON_IN_NO_HAS};
+
 struct export_body {
     struct text subject, type, response_type;
-    bool token_req;
+    bool token_req, allow_trace;
     int64_t response_threshold, account_token_position;
     struct text revocations;
+    struct sampled_body *service_latency;
 };
 #define EXPORT(member, kind)                                                                       \
     {                                                                                              \
@@ -247,7 +260,9 @@ static const struct json_in_field export_fields[] = {
     EXPORT(subject, JSON_IN_TEXT),           EXPORT(type, JSON_IN_TEXT),
     EXPORT(response_type, JSON_IN_TEXT),     EXPORT(token_req, JSON_IN_BOOL),
     EXPORT(response_threshold, JSON_IN_I64), EXPORT(account_token_position, JSON_IN_I64),
-    EXPORT(revocations, JSON_IN_RAW),
+    EXPORT(revocations, JSON_IN_RAW),        EXPORT(allow_trace, JSON_IN_BOOL),
+    {"service_latency", JSON_IN_OBJECT, offsetof(struct export_body, service_latency), 0,
+     &sampled_table},
 };
 static const struct json_in_table export_table = {"Export", export_fields,
                                                   ARRAY_COUNT(export_fields),
@@ -255,7 +270,7 @@ static const struct json_in_table export_table = {"Export", export_fields,
 
 struct import_body {
     struct text subject, account, token, to, local_subject, type;
-    bool share;
+    bool share, allow_trace;
 };
 #define IMPORT(member)                                                                             \
     {                                                                                              \
@@ -268,6 +283,7 @@ static const struct json_in_field import_fields[] = {
     IMPORT(to),
     IMPORT(type),
     IMPORT(local_subject),
+    {"allow_trace", JSON_IN_BOOL, offsetof(struct import_body, allow_trace), 0, NULL},
     {"share", JSON_IN_BOOL, offsetof(struct import_body, share), 0, NULL}};
 static const struct json_in_table import_table = {"Import", import_fields,
                                                   ARRAY_COUNT(import_fields),
@@ -283,7 +299,8 @@ static const struct json_in_table default_table = {"Permissions", default_fields
                                                    sizeof(struct rights_holder), JSON_IN_NO_HAS};
 
 struct account_body {
-    struct text type, signing_keys, revocations, mappings, authorization;
+    struct text type, signing_keys, revocations, mappings;
+    struct sampled_body *trace;
     struct json_in_list imports, exports;
     struct limits_body *limits;
     struct rights_holder *default_permissions;
@@ -298,7 +315,7 @@ static const struct json_in_field account_fields[] = {
     ACCOUNT(signing_keys, JSON_IN_RAW, NULL),
     ACCOUNT(revocations, JSON_IN_RAW, NULL),
     ACCOUNT(mappings, JSON_IN_RAW, NULL),
-    ACCOUNT(authorization, JSON_IN_RAW, NULL),
+    ACCOUNT(trace, JSON_IN_OBJECT, &sampled_table),
     ACCOUNT(imports, JSON_IN_OBJECTS, &import_table),
     ACCOUNT(exports, JSON_IN_OBJECTS, &export_table),
     ACCOUNT(limits, JSON_IN_OBJECT, &limits_table),
@@ -309,19 +326,19 @@ static const struct json_in_table account_table = {"Account", account_fields,
                                                    ARRAY_COUNT(account_fields),
                                                    sizeof(struct account_body), JSON_IN_NO_HAS};
 
-static const char *revoked_fill(struct claims_account *c, struct text json)
+static const char *revoked_fill(struct arena *a, struct text json, struct revocations *out)
 {
     const char *wrong = NULL, *key;
     json_t *root = json.bytes == 0 ? NULL : json_loadb(json.at, json.bytes, 0, NULL), *value;
     if (root == NULL) return NULL;
     if (!json_is_object(root)) wrong = "account JWT with malformed revocations";
     size_t count = json_object_size(root);
-    c->revoked = arena_alloc(&c->jwt.arena, (count + 1) * sizeof *c->revoked);
+    out->at = arena_alloc(a, (count + 1) * sizeof *out->at);
     json_object_foreach(root, key, value)
     {
         if (!json_is_integer(value)) wrong = "account JWT with malformed revocations";
-        c->revoked[c->revoked_count++] = (struct claims_revoked){
-            .user = arena_text(&c->jwt.arena, text_of(key)),
+        out->at[out->count++] = (struct revocation){
+            .key = arena_text(a, text_of(key)),
             .before_s = json_integer_value(value),
         };
     }
@@ -403,6 +420,32 @@ static int kind_of(struct text t)
     return text_equal(t, TEXT("stream")) ? 0 : -1;
 }
 
+/* Returns the percentage, or 0 for "headers" and for a number that is none. */
+static uint32_t sampled_percent(const struct sampled_body *b)
+{
+    unsigned long percent = b->sampling.bytes == 0 ? 0 : strtoul(b->sampling.at, NULL, 10);
+    return percent <= 100 ? (uint32_t)percent : 0;
+}
+
+static void trace_fill(struct claims_account *c, const struct sampled_body *b)
+{
+    if (b == NULL || !subject_valid_literal(b->subject)) return;
+    c->trace_dest = b->subject.at;
+    c->trace_percent = sampled_percent(b) == 0 ? 100 : sampled_percent(b);
+}
+
+static const char *
+latency_fill(struct claims_account *c, const struct sampled_body *b, struct account_export *e)
+{
+    if (b == NULL) return NULL;
+    if (!e->service || !subject_valid_literal(b->subject))
+        return "account JWT with a malformed service_latency";
+    e->latency_subject = b->subject.at;
+    e->latency_percent = sampled_percent(b);
+    c->latency_by_headers = c->latency_by_headers || e->latency_percent == 0;
+    return NULL;
+}
+
 static const char *exports_fill(struct claims_account *c, const struct json_in_list *list)
 {
     const struct export_body *from = list->at;
@@ -413,18 +456,22 @@ static const char *exports_fill(struct claims_account *c, const struct json_in_l
         if (kind < 0 || from[i].subject.bytes == 0) return "account JWT with a malformed export";
         if (c->no_wildcards && !subject_is_literal(from[i].subject))
             return "account JWT exports wildcards, which its limits forbid";
-        if (from[i].revocations.bytes > 2)
-            return "account JWT with revoked activations: that is not supported";
+        if (subject_has_account_function(from[i].subject))
+            return "account JWT with {{account-hash()}} in an export: that is not supported";
         *e = (struct account_export){
             .service = kind == 1,
             .subject = from[i].subject.at,
             .response = response_of(from[i].response_type),
             .is_private = from[i].token_req,
             .token_required = from[i].token_req,
+            .allow_trace = from[i].allow_trace,
         };
         if (from[i].response_threshold > 0) e->threshold_ns = (uint64_t)from[i].response_threshold;
         if (from[i].account_token_position > 0)
             e->token_position = (uint32_t)from[i].account_token_position;
+        const char *wrong = revoked_fill(&c->jwt.arena, from[i].revocations, &e->revoked);
+        if (wrong == NULL) wrong = latency_fill(c, from[i].service_latency, e);
+        if (wrong != NULL) return wrong;
     }
     return NULL;
 }
@@ -442,6 +489,10 @@ static const char *imports_fill(struct claims_account *c, const struct json_in_l
         int kind = kind_of(from[i].type);
         if (kind < 0 || from[i].subject.bytes == 0 || from[i].account.bytes == 0)
             return "account JWT with a malformed import";
+        if (subject_has_account_function(from[i].subject) ||
+            subject_has_account_function(from[i].local_subject) ||
+            subject_has_account_function(from[i].to))
+            return "account JWT with {{account-hash()}} in an import: that is not supported";
         c->imports[c->import_count++] = (struct claims_import){
             .service = kind == 1,
             .account = from[i].account.at,
@@ -450,6 +501,7 @@ static const char *imports_fill(struct claims_account *c, const struct json_in_l
             .local = text_or_null(from[i].local_subject),
             .token = text_or_null(from[i].token),
             .share = from[i].share,
+            .allow_trace = from[i].allow_trace,
         };
     }
     return NULL;
@@ -504,13 +556,15 @@ static const char *account_fill(struct claims_account *c)
         return "account JWT with malformed claims";
     if (c->jwt.subject.kind != 'A' || !jwt_is(&c->jwt, "account", b.type, b.version))
         return "not an account's JWT";
-    if (b.authorization.bytes > 2)
-        return "account JWT whose users are authorized by callout: that is not supported";
-    limits_fill(c, b.limits);
-    const char *wrong = jetstream_fill(c, b.limits);
+    /* In version 2 a limit that is left out is 0, as nats-server reads it. */
+    static const struct limits_body all_zero;
+    limits_fill(c, b.limits == NULL && !c->jwt.old ? &all_zero : b.limits);
+    trace_fill(c, b.trace);
+    const char *wrong = claims_table_check(&c->jwt, "account");
+    if (wrong == NULL) wrong = jetstream_fill(c, b.limits);
     if (wrong == NULL)
         wrong = keys_fill(&c->jwt, b.signing_keys, 'A', &c->keys, &c->key_count);
-    if (wrong == NULL) wrong = revoked_fill(c, b.revocations);
+    if (wrong == NULL) wrong = revoked_fill(&c->jwt.arena, b.revocations, &c->revoked);
     if (wrong == NULL) wrong = mappings_fill(c, b.mappings);
     if (wrong == NULL) wrong = exports_fill(c, &b.exports);
     if (wrong == NULL) wrong = imports_fill(c, &b.imports);
@@ -551,15 +605,4 @@ void claims_account_free(struct claims_account *c)
     permissions_free(c->permissions);
     jwt_close(&c->jwt);
     free(c);
-}
-
-bool claims_revoked(const struct claims_account *a, struct text user, int64_t issued_s)
-{
-    for (size_t i = 0; i < a->revoked_count; i++) {
-        const struct claims_revoked *r = &a->revoked[i];
-        if ((text_equal(r->user, user) || text_equal(r->user, TEXT("*"))) &&
-            issued_s <= r->before_s)
-            return true;
-    }
-    return false;
 }

@@ -12,6 +12,8 @@
 #define CLAIMS_TIMES_MAX 32   /* spans of the day in which one user may */
 #define CLAIMS_TIERS_MAX 5    /* JetStream limits by a stream's replicas: R1 to R5 */
 
+struct zone;
+
 /* How clients connect; a user may be bound to some of them. */
 enum claims_type {
     CLAIMS_STANDARD = 1,
@@ -40,6 +42,7 @@ struct claims_operator {
     size_t key_count;
     bool strict;                /* the subject itself signs nothing but its own JWT */
     const char *system_account; /* NULL: not said */
+    const char *server_version; /* The oldest nats-server that it accepts; NULL: any. */
 };
 
 struct claims_import {
@@ -48,17 +51,16 @@ struct claims_import {
     const char *to, *local; /* to: the older form; NULL: not given */
     const char *token;
     bool share; /* tell who asks, not only which account */
-};
-struct claims_revoked {
-    struct text user; /* its public key, or "*" */
-    int64_t before_s; /* what was issued by then counts no more */
+    bool allow_trace;
 };
 struct claims_account {
     struct jwt jwt;
     struct claims_key *keys;
     size_t key_count;
-    struct claims_revoked *revoked;
-    size_t revoked_count;
+    struct revocations revoked; /* Of users. */
+    const char *trace_dest;     /* NULL: none. */
+    uint32_t trace_percent;
+    bool latency_by_headers; /* An export asks for that kind of sampling, which isn't built. */
     struct permissions *permissions; /* of users that have none; NULL: all */
     struct account_export *exports;
     struct claims_import *imports;
@@ -67,6 +69,7 @@ struct claims_account {
     int64_t max_conns, max_subs, max_payload, max_imports, max_exports;
     bool disallow_bearer, no_wildcards;
     bool strict; /* its own key signs no users: set by whoever knows its operator */
+    bool unpinned; /* resolver_pinned_accounts leaves it out, so its users are refused. */
     bool jetstream;
     int64_t max_memory, max_storage, max_streams, max_consumers, max_ack_pending;
     int64_t memory_stream_bytes, storage_stream_bytes;
@@ -75,7 +78,7 @@ struct claims_account {
 };
 
 struct claims_span {
-    uint32_t start_s, end_s; /* of the day, UTC; end before start: over midnight */
+    uint32_t start_s, end_s; /* of the day, in the user's zone; end before start: over midnight */
 };
 struct claims_source {
     uint8_t network[16], bits, bytes;
@@ -91,6 +94,7 @@ struct claims_user {
     struct claims_source sources[CLAIMS_SOURCES_MAX];
     struct claims_span times[CLAIMS_TIMES_MAX];
     size_t source_count, time_count;
+    struct zone *zone; /* Of the times; NULL: the server's. */
 };
 /* Permission for an import that needs one. */
 struct claims_activation {
@@ -120,8 +124,6 @@ const struct claims_key *
 claims_key_find(const struct claims_key *keys, size_t count, const struct nkey *wanted);
 /* May it be used at this time (since 1970)? */
 bool claims_valid_at(const struct jwt *j, int64_t now_s);
-/* Was what this user was issued at that time revoked? */
-bool claims_revoked(const struct claims_account *a, struct text user, int64_t issued_s);
 /* May this user come from this address, and now? *until_s: when that ends; INT64_MAX: never. */
 bool claims_user_from(const struct claims_user *u, const char *host);
 bool claims_user_now(const struct claims_user *u, int64_t now_s, int64_t *until_s);

@@ -2,9 +2,11 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "broker/auth/claims.h"
 #include "broker/auth/claims_parts.h"
+#include "broker/js/codec/zone.h"
 #include "store/base/err.h"
 
 #define DAY_S 86400
@@ -24,9 +26,8 @@ static const struct json_in_table span_table = {"TimeRange", span_fields, ARRAY_
 struct user_body {
     struct claims_rights_body rights;
     struct text type, issuer_account, times_location;
-    struct json_in_list src, times, tags;
+    struct json_in_list src, times;
     int64_t version;
-    bool proxy_required;
 };
 #define USER(member, kind)                                                                         \
     {                                                                                              \
@@ -39,7 +40,6 @@ static const struct json_in_field user_fields[] = {
     USER(times_location, JSON_IN_TEXT),
     USER(src, JSON_IN_TEXTS),
     USER(version, JSON_IN_I64),
-    USER(proxy_required, JSON_IN_BOOL),
     {"times", JSON_IN_OBJECTS, offsetof(struct user_body, times), 0, &span_table},
 };
 static const struct json_in_table user_table = {"User", user_fields, ARRAY_COUNT(user_fields),
@@ -98,8 +98,8 @@ static const char *user_times(struct claims_user *u, const struct user_body *b)
     const struct span_body *spans = b->times.at;
     if (b->times.count > CLAIMS_TIMES_MAX) return "user JWT with too many times";
     if (b->times.count != 0 && b->times_location.bytes != 0 &&
-        !text_equal(b->times_location, TEXT("UTC")))
-        return "user JWT with times of another place than UTC: that is not supported";
+        zone_open(b->times_location, &u->zone) != 0)
+        return "user JWT with a times_location that this system doesn't know";
     for (size_t i = 0; i < b->times.count; i++) {
         struct claims_span *to = &u->times[u->time_count++];
         if (!clock_parse(spans[i].start, &to->start_s) || !clock_parse(spans[i].end, &to->end_s))
@@ -110,7 +110,9 @@ static const char *user_times(struct claims_user *u, const struct user_body *b)
 
 static const char *user_fill(struct claims_user *u)
 {
-    struct user_body b = {.rights = CLAIMS_RIGHTS_NONE};
+    /* In version 2 a limit of 0 is written by leaving it out. */
+    struct user_body b = {0};
+    if (u->jwt.old) b.rights = CLAIMS_RIGHTS_NONE;
     struct claims_key rights = {0};
     struct json_in_result result;
     if (json_in_decode(&u->jwt.arena, u->jwt.nats, &user_table, &b, &result) != 0)
@@ -119,18 +121,19 @@ static const char *user_fill(struct claims_user *u)
         return "not a user's JWT";
     if (u->jwt.issuer.kind != 'A') return "user JWT that no account issued";
     if (u->jwt.old && b.rights.payload == 0) b.rights.payload = -1;
-    if (b.proxy_required) return "user JWT for connections from a proxy: that is not supported";
-    const char *wrong = claims_rights(&b.rights, &rights);
+    const char *wrong = claims_table_check(&u->jwt, "user");
+    if (wrong == NULL) wrong = claims_rights(&b.rights, &rights);
     u->permissions = rights.permissions;
     if (wrong == NULL) wrong = user_sources(u, &b);
     if (wrong == NULL) wrong = user_times(u, &b);
-    u->issuer_account = b.issuer_account;
+    u->issuer_account = u->jwt.old ? u->jwt.issuer_account : b.issuer_account;
     u->bearer = rights.bearer;
     u->max_subs = rights.max_subs;
     u->max_payload = rights.max_payload;
     u->types = rights.types;
     u->given = rights.permissions != NULL || rights.bearer || rights.types != 0 ||
-               u->source_count != 0 || u->time_count != 0;
+               u->source_count != 0 || u->time_count != 0 || u->max_subs > 0 ||
+               u->max_payload > 0;
     return wrong;
 }
 
@@ -156,6 +159,7 @@ void claims_user_free(struct claims_user *u)
 {
     if (u == NULL) return;
     permissions_free(u->permissions);
+    zone_free(u->zone);
     jwt_close(&u->jwt);
     free(u);
 }
@@ -177,19 +181,32 @@ bool claims_user_from(const struct claims_user *u, const char *host)
     return false;
 }
 
+/* Returns how far the user's clock is ahead of UTC. */
+static int64_t ahead_s(const struct claims_user *u, int64_t utc_s)
+{
+    if (u->zone != NULL) return zone_ahead(u->zone, utc_s);
+    struct tm local;
+    time_t at = (time_t)utc_s;
+    return localtime_r(&at, &local) == NULL ? 0 : local.tm_gmtoff;
+}
+
 bool claims_user_now(const struct claims_user *u, int64_t now_s, int64_t *until_s)
 {
-    uint32_t now = (uint32_t)(now_s % DAY_S);
     *until_s = INT64_MAX;
     if (u->time_count == 0) return true;
+    int64_t offset_s = ahead_s(u, now_s), left_s = 0;
+    uint32_t now = (uint32_t)((now_s + offset_s + DAY_S) % DAY_S);
     for (size_t i = 0; i < u->time_count; i++) {
         uint32_t start = u->times[i].start_s, end = u->times[i].end_s;
         bool inside = start <= end ? now >= start && now < end : now >= start || now < end;
-        if (!inside) continue;
-        *until_s = now_s + (end > now ? end - now : end + DAY_S - now);
-        return true;
+        uint32_t span_s = end > now ? end - now : end + DAY_S - now;
+        if (inside && span_s > left_s) left_s = span_s;
     }
-    return false;
+    if (left_s == 0) return false;
+    /* Daylight saving time may begin or end before the span does. */
+    int64_t shift_s = ahead_s(u, now_s + left_s) - offset_s;
+    *until_s = now_s + (shift_s < left_s ? left_s - shift_s : left_s);
+    return true;
 }
 
 /* ---- an activation ---- */
@@ -220,10 +237,10 @@ static const char *activation_fill(struct claims_activation *c)
         return "activation with malformed claims";
     if (c->jwt.issuer.kind != 'A' || !jwt_is(&c->jwt, "activation", b.type, b.version))
         return "not an activation";
-    c->service = text_equal(b.kind, TEXT("service"));
+    c->service = text_equal(c->jwt.old ? b.type : b.kind, TEXT("service"));
     c->subject = b.subject.at == NULL ? "" : b.subject.at;
-    c->issuer_account = b.issuer_account;
-    return NULL;
+    c->issuer_account = c->jwt.old ? c->jwt.issuer_account : b.issuer_account;
+    return claims_table_check(&c->jwt, "activation");
 }
 
 int claims_activation_open(struct text token, struct claims_activation **out, const char **why)

@@ -19,35 +19,118 @@ static bool is_listed(const struct account_export *e, const char *name)
 
 static bool is_for(const struct account_export *e,
                    const struct account *importer,
-                   const struct account_import *import)
+                   const struct account_import *import,
+                   struct text subject)
 {
     if (e->token_position != 0) {
-        struct text token = subject_token_at(text_of(import->subject), e->token_position - 1);
+        struct text token = subject_token_at(subject, e->token_position - 1);
         if (!text_equal(token, text_of(importer->name))) return false;
     }
-    if (!e->is_private) return true;
-    return import->permitted || is_listed(e, importer->name);
+    if (!e->is_private || is_listed(e, importer->name)) return true;
+    return import->permitted &&
+           !exports_revoked(&e->revoked, text_of(importer->name), import->issued_s);
+}
+
+bool exports_revoked(const struct revocations *r, struct text key, int64_t issued_s)
+{
+    for (size_t i = 0; i < r->count; i++) {
+        bool named = text_equal(r->at[i].key, key) || text_equal(r->at[i].key, TEXT("*"));
+        if (named && issued_s <= r->at[i].before_s) return true;
+    }
+    return false;
+}
+
+static bool is_restricted(const struct account_export *e)
+{
+    return e->is_private || e->token_position != 0;
+}
+
+static bool covers(const struct account_export *e, bool service, struct text subject)
+{
+    return e->service == service && subject_subset(subject, text_of(e->subject));
+}
+
+/* Does another export that covers the subject decide in place of e? A narrower one does. Exports of
+ * the same subject count as one: it is restricted if any is, and then for all whom they name. */
+static bool is_overruled(const struct account_export *e,
+                         const struct account *importer,
+                         const struct account_import *import,
+                         struct text subject)
+{
+    const struct account_links *links = &import->from->links;
+    for (size_t i = 0; i < links->export_count; i++) {
+        const struct account_export *other = &links->exports[i];
+        if (other == e || !covers(other, e->service, subject)) continue;
+        if (strcmp(other->subject, e->subject) != 0) {
+            if (subject_subset(text_of(other->subject), text_of(e->subject))) return true;
+        } else if (is_restricted(other)) {
+            if (!is_restricted(e)) return true;
+            if (!is_for(e, importer, import, subject) && is_for(other, importer, import, subject))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the export that grants the subject; NULL: *why. If the most specific exports overlap
+ * without one containing the other, all of them must grant it. */
+static const struct account_export *export_for(const struct account *importer,
+                                               const struct account_import *import,
+                                               struct text subject,
+                                               const char **why)
+{
+    const struct account_links *links = &import->from->links;
+    const struct account_export *by = NULL;
+    *why = "the account doesn't export it";
+    for (size_t i = 0; i < links->export_count; i++) {
+        const struct account_export *e = &links->exports[i];
+        if (!covers(e, import->service, subject) || is_overruled(e, importer, import, subject))
+            continue;
+        if (!is_for(e, importer, import, subject)) {
+            *why = "the export is not for this account";
+            return NULL;
+        }
+        by = e;
+    }
+    return by;
 }
 
 int exports_check(const struct account *importer, struct account_import *import, const char **why)
 {
     const struct account_links *links = &import->from->links;
     struct text subject = text_of(import->subject);
-    bool found = false;
-    import->by = NULL;
+    const char *refusal = "the JWT of one of the accounts has expired";
+    import->by = import->expired ? NULL : export_for(importer, import, subject, &refusal);
+    import->partial = false;
+    if (import->by == NULL) {
+        *why = refusal;
+        return E_INVAL;
+    }
     for (size_t i = 0; i < links->export_count; i++) {
         const struct account_export *e = &links->exports[i];
-        if (e->service != import->service || !subject_subset(subject, text_of(e->subject)))
-            continue;
-        found = true;
-        if (!is_for(e, importer, import)) continue;
-        /* The narrowest export says how it is answered. */
-        if (import->by == NULL || subject_subset(text_of(e->subject), text_of(import->by->subject)))
-            import->by = e;
+        if (e->service != import->service || !is_restricted(e)) continue;
+        if (covers(e, e->service, subject)) continue;
+        import->partial = import->partial || subject_overlap(subject, text_of(e->subject));
     }
-    if (import->by != NULL) return 0;
-    *why = found ? "the export is not for this account" : "the account doesn't export it";
-    return E_INVAL;
+    return 0;
+}
+
+bool exports_allow(const struct account *importer,
+                   const struct account_import *import,
+                   struct text subject)
+{
+    const char *why;
+    return export_for(importer, import, subject, &why) != NULL;
+}
+
+int64_t exports_expire(struct account_import *import, int64_t now_s)
+{
+    if (import->until_s != 0 && import->until_s <= now_s) import->expired = true;
+    if (import->permitted_until_s != 0 && import->permitted_until_s <= now_s)
+        import->permitted = false;
+    if (import->expired) return 0;
+    int64_t token_s = import->permitted ? import->permitted_until_s : 0;
+    return exports_sooner(token_s, import->until_s);
 }
 
 /* ---- subjects of both sides ---- */
@@ -179,7 +262,9 @@ struct text exports_pass(const struct account *importer,
         return (struct text){0};
     struct text to = transform_map(map, subject, room, EXPORTS_SUBJECT_BYTES);
     transform_free(map);
-    return to;
+    bool withheld = to.bytes != 0 && import->partial &&
+                    !exports_allow(importer, import, import->service ? to : subject);
+    return withheld ? (struct text){0} : to;
 }
 
 /* ---- round in circles ---- */

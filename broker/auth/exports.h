@@ -15,6 +15,16 @@ struct nkey;
 
 enum response_kind { RESPONSE_SINGLE, RESPONSE_STREAM, RESPONSE_CHUNKED };
 
+/* JWTs issued to `key` (or to anybody, for "*") until before_s are no longer valid. */
+struct revocation {
+    struct text key;
+    int64_t before_s;
+};
+struct revocations {
+    struct revocation *at;
+    size_t count;
+};
+
 struct account_export {
     bool service;
     const char *subject;
@@ -28,6 +38,7 @@ struct account_export {
     bool allow_trace;        /* who follows a request sees what becomes of it here */
     const char *const *accounts;
     size_t account_count;
+    struct revocations revoked; /* Of activations. */
 };
 struct account_import {
     bool service;
@@ -37,6 +48,11 @@ struct account_import {
     bool share;          /* tell a service who asks, not only which account */
     bool permitted;      /* an activation was shown and is good */
     bool allow_trace;    /* a stream's publisher sees who gets it here */
+    int64_t issued_s;    /* Of the activation. */
+    int64_t permitted_until_s; /* End of the activation, since 1970; 0: never. */
+    int64_t until_s;           /* End of either account's JWT; 0: never. */
+    bool expired;              /* until_s has passed. */
+    bool partial; /* Set by exports_check: a narrower export withholds some of its subjects. */
     const struct account_export *by; /* set by exports_check */
 };
 
@@ -63,9 +79,23 @@ struct account_links {
     uint32_t trace_percent; /* of them */
 };
 
-/* May `importer` have it? Sets import->by. E_INVAL: *why says why not. */
+/* Returns the earlier of two ends, where 0 is never. */
+static inline int64_t exports_sooner(int64_t a_s, int64_t b_s)
+{
+    return a_s == 0 || (b_s != 0 && b_s < a_s) ? b_s : a_s;
+}
+
+bool exports_revoked(const struct revocations *r, struct text key, int64_t issued_s);
+/* May `importer` have it? The most specific export decides. Sets import->by and import->partial.
+ * E_INVAL: *why says why not. */
 NODISCARD int
 exports_check(const struct account *importer, struct account_import *import, const char **why);
+/* May a message pass under this subject of the exporting account? Ask only if import->partial. */
+bool exports_allow(const struct account *importer,
+                   const struct account_import *import,
+                   struct text subject);
+/* Takes away what has expired by now_s. Returns when more will expire; 0: never. */
+int64_t exports_expire(struct account_import *import, int64_t now_s);
 /* The local subject and the other account's as source and destination of a transform, with the
  * wildcards of `local` as `$N`. source and dest have room for EXPORTS_SUBJECT_BYTES. E_INVAL: they
  * don't fit each other. */

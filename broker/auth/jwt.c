@@ -16,7 +16,7 @@ static const struct json_in_field header_fields[] = {
 static const struct json_in_table header_table = {
     "jwt header", header_fields, ARRAY_COUNT(header_fields), sizeof(struct header), JSON_IN_NO_HAS};
 struct body {
-    struct text iss, sub, name, type, nats;
+    struct text iss, sub, name, type, nats, issuer_account;
     int64_t iat, exp, nbf;
 };
 #define BODY(member, kind)                                                                         \
@@ -26,7 +26,7 @@ struct body {
 static const struct json_in_field body_fields[] = {
     BODY(iss, JSON_IN_TEXT), BODY(sub, JSON_IN_TEXT),  BODY(name, JSON_IN_TEXT),
     BODY(nats, JSON_IN_RAW), BODY(type, JSON_IN_TEXT), BODY(iat, JSON_IN_I64),
-    BODY(exp, JSON_IN_I64),  BODY(nbf, JSON_IN_I64),
+    BODY(exp, JSON_IN_I64),  BODY(nbf, JSON_IN_I64),  BODY(issuer_account, JSON_IN_TEXT),
 };
 static const struct json_in_table body_table = {"jwt", body_fields, ARRAY_COUNT(body_fields),
                                                 sizeof(struct body), JSON_IN_NO_HAS};
@@ -45,21 +45,22 @@ static struct text part_take(struct text *rest)
     return part;
 }
 
-static int part_decode(struct arena *a, struct text part, const struct json_in_table *t, void *out)
+/* Replaces *part by the JSON that it encodes, and decodes that into out. */
+static int part_decode(struct arena *a, struct text *part, const struct json_in_table *t, void *out)
 {
     struct json_in_result result;
-    size_t room = part.bytes, bytes;
+    size_t room = part->bytes, bytes;
     uint8_t *raw = arena_alloc(a, room + 1);
-    if (!nkey_base64(part, raw, room, &bytes)) return E_MALFORMED;
-    return json_in_decode(a, (struct text){.at = (const char *)raw, .bytes = bytes}, t, out,
-                          &result);
+    if (!nkey_base64(*part, raw, room, &bytes)) return E_MALFORMED;
+    *part = (struct text){.at = (const char *)raw, .bytes = bytes};
+    return json_in_decode(a, *part, t, out, &result);
 }
 
 static int header_check(struct arena *a, struct text part, bool *old, const char **why)
 {
     struct header h = {0};
     *why = "not a JWT";
-    if (part_decode(a, part, &header_table, &h) != 0) return E_MALFORMED;
+    if (part_decode(a, &part, &header_table, &h) != 0) return E_MALFORMED;
     if (h.typ.bytes != 3 || strncasecmp(h.typ.at, "jwt", 3) != 0) return E_MALFORMED;
     *old = text_equal(h.alg, TEXT("ed25519"));
     if (*old) return 0;
@@ -79,7 +80,8 @@ int jwt_open(struct text token, struct jwt *out, const char **why)
     if (rc != 0) return rc;
     struct body b = {0};
     *why = "JWT with malformed claims";
-    if (part_decode(&out->arena, claims, &body_table, &b) != 0) return E_MALFORMED;
+    out->claims = claims;
+    if (part_decode(&out->arena, &out->claims, &body_table, &b) != 0) return E_MALFORMED;
     *why = "JWT with an issuer or subject that is no nkey";
     if (!nkey_decode(b.iss, &out->issuer) || !nkey_decode(b.sub, &out->subject)) return E_MALFORMED;
     struct text covered = {.at = token.at, .bytes = head.bytes + 1 + claims.bytes};
@@ -94,6 +96,7 @@ int jwt_open(struct text token, struct jwt *out, const char **why)
     out->not_before_s = b.nbf;
     out->nats = b.nats.bytes == 0 ? TEXT("{}") : b.nats;
     out->type = b.type;
+    out->issuer_account = b.issuer_account;
     *why = "";
     return 0;
 }

@@ -7,6 +7,7 @@
 
 #include <stdint.h>
 
+#include "broker/auth/claims_table.h"
 #include "broker/auth/nkey.h"
 #include "store/base/arena.h"
 #include "store/base/units.h"
@@ -21,6 +22,9 @@ struct jwt {
     bool old;                                  /* version 1 */
     int64_t issued_s, expires_s, not_before_s; /* since 1970; 0: not given */
     struct text nats;                          /* the member of that name, as JSON */
+    struct text claims;                        /* The whole payload, as JSON. */
+    struct text issuer_account;                /* Version 1 has it here, not in `nats`. */
+    struct claims_unused unused;               /* Set by claims_table_check. */
 };
 
 /* Decodes and verifies. E_MALFORMED, E_DENIED (the signature); *why says it. Close it in any case.

@@ -59,7 +59,7 @@ bool permissions_add(struct permissions *p, enum permissions_list list, struct t
         e.queue = (struct text){.at = blank, .bytes = (size_t)(end - blank)};
         if (!subject_valid_word(e.queue)) return false;
     }
-    if (!subject_valid(e.subject)) return false;
+    if (!subject_valid(e.subject) || subject_has_account_function(e.subject)) return false;
     list_append(p, list, e);
     return true;
 }
@@ -83,6 +83,21 @@ struct permissions *permissions_copy(const struct permissions *p)
         }
     }
     return copy;
+}
+
+bool permissions_equal(const struct permissions *a, const struct permissions *b)
+{
+    if (a == NULL || b == NULL) return a == b;
+    for (size_t l = 0; l < PERMISSIONS_LISTS; l++) {
+        if (a->lists[l].count != b->lists[l].count) return false;
+        if (a->lists[l].given != b->lists[l].given) return false;
+        for (size_t i = 0; i < a->lists[l].count; i++) {
+            const struct permissions_entry *x = &a->lists[l].entries[i];
+            const struct permissions_entry *y = &b->lists[l].entries[i];
+            if (!text_equal(x->subject, y->subject) || !text_equal(x->queue, y->queue)) return false;
+        }
+    }
+    return true;
 }
 
 static bool list_has(const struct permissions *p, enum permissions_list list, struct text subject)

@@ -136,8 +136,8 @@ void conn_complain(struct conn *c, const char *text)
     uint64_t second = env_mono(conn_env(c)).ns / NS_PER_S;
     if (second != l->complaints.second) {
         if (l->complaints.swallowed != 0) {
-            LOG(ERR, "%llu more complaints about clients were not logged",
-                (unsigned long long)l->complaints.swallowed);
+            LOG_CODE(ERR, LOG_CLIENT_ERROR, "%llu more complaints about clients were not logged",
+                     (unsigned long long)l->complaints.swallowed);
         }
         l->complaints.second = second;
         l->complaints.count = l->complaints.swallowed = 0;
@@ -147,7 +147,7 @@ void conn_complain(struct conn *c, const char *text)
         return;
     }
     conn_who(c, who, sizeof who);
-    LOG(ERR, "%s - cid:%llu - %s%s", c->address, (unsigned long long)c->cid, who, text);
+    LOG_NATS(ERR, "%s - cid:%llu - %s%s", c->address, (unsigned long long)c->cid, who, text);
 }
 
 void conn_send_info(struct conn *c)
@@ -232,6 +232,7 @@ static bool reason_is_fault(enum close_reason reason)
         [CLOSE_BAD_VERSION] = true,     [CLOSE_NEEDS_HEADERS] = true,
         [CLOSE_MAX_PAYLOAD] = true,     [CLOSE_MAX_CONTROL_LINE] = true,
         [CLOSE_MAX_CONNECTIONS] = true, [CLOSE_MAX_ACCOUNT_CONNS] = true,
+        [CLOSE_MAX_SUBSCRIPTIONS] = true,
     };
     return rows[reason];
 }
@@ -322,6 +323,8 @@ static void conn_cookies_free(struct conn_cookies *cookies)
         explicit_bzero(secrets[i], strlen(secrets[i]));
         free(secrets[i]);
     }
+    free(cookies->origin);
+    free(cookies->host);
     free(cookies);
 }
 
@@ -365,7 +368,7 @@ void conn_closed(struct sock *s, int rc, bool reset)
     conn_subs_clear(c);
     list_remove(&c->in_listener);
     (void)map_take_u64(&c->listener->by_cid, c->cid);
-    if (c->account != NULL && c->connected) c->account->conns--;
+    if (c->connected) conn_login_count(c, false);
     if (!auth_cancel(&c->auth)) {
         c->checking_freed = true; /* auth's done frees it */
         return;
@@ -385,9 +388,23 @@ void conn_timer_start(struct conn *c, uint64_t delay_ns)
     wheel_start_in(c->listener->wheel, &c->timer, delay_ns);
 }
 
+static uint64_t conn_ping_interval_ns(const struct conn *c)
+{
+    const struct broker_options *o = c->listener->o.broker;
+    bool own = c->websocket && o->websocket.ping_interval_ns != 0;
+    return own ? o->websocket.ping_interval_ns : o->ping_interval_ns;
+}
+
+static uint64_t conn_auth_timeout_ns(const struct conn *c)
+{
+    const struct broker_options *o = c->listener->o.broker;
+    bool own = c->websocket && o->websocket.auth_timeout_ns != 0;
+    return own ? o->websocket.auth_timeout_ns : o->auth_timeout_ns;
+}
+
 void conn_first_ping(struct conn *c)
 {
-    uint64_t delay_ns = c->listener->o.broker->ping_interval_ns;
+    uint64_t delay_ns = conn_ping_interval_ns(c);
     if (delay_ns > 2 * NS_PER_S) delay_ns = 2 * NS_PER_S;
     conn_timer_start(c, conn_jitter(c, delay_ns));
 }
@@ -396,7 +413,7 @@ static void conn_ping(struct conn *c)
 {
     const struct broker_options *o = c->listener->o.broker;
     struct mono now = env_mono(conn_env(c));
-    bool quiet = now.ns - c->last.ns >= o->ping_interval_ns;
+    bool quiet = now.ns - c->last.ns >= conn_ping_interval_ns(c);
     if (quiet || (c->rtt_ns == 0 && c->pings_out == 0)) {
         if (c->pings_out + 1 > o->ping_max) {
             c->listener->stats.stale_conns++;
@@ -407,7 +424,7 @@ static void conn_ping(struct conn *c)
         c->ping_sent = now;
         conn_send(c, TEXT("PING\r\n"));
     }
-    conn_timer_start(c, o->ping_interval_ns);
+    conn_timer_start(c, conn_ping_interval_ns(c));
 }
 
 static void conn_timer_due(struct wheel_entry *e)
@@ -426,7 +443,7 @@ static void conn_timer_due(struct wheel_entry *e)
         return;
     }
     if (c->state == CONN_CHECKING) {
-        conn_timer_start(c, c->listener->o.broker->auth_timeout_ns);
+        conn_timer_start(c, conn_auth_timeout_ns(c));
         return;
     }
     conn_ping(c);
@@ -467,15 +484,12 @@ static void conn_init(struct conn *c, struct listener *l, struct sock *s)
 /* What a client is before it says who it is: nobody, or the one that needs no credentials. */
 void conn_begin(struct conn *c)
 {
-    struct auth_request nobody = {.type = c->auth.type};
-    if (auth_check(c->listener->auth, &nobody) == AUTH_OK) {
-        c->account = nobody.identity.account;
-        c->permissions = nobody.identity.permissions;
+    if (conn_login_nobody(c)) {
         conn_first_ping(c);
         return;
     }
     c->limits.auth_pending = true;
-    conn_timer_start(c, c->listener->o.broker->auth_timeout_ns);
+    conn_timer_start(c, conn_auth_timeout_ns(c));
 }
 
 bool conn_full(const struct conn *c)

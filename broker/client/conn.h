@@ -22,9 +22,10 @@ struct conn_sub {
     char bytes[];  /* subject, queue, sid */
 };
 
-/* What cookies of a WebSocket's request say for the CONNECT that comes; "" where they don't. */
+/* What is kept of a WebSocket's request; "" where it said nothing. */
 struct conn_cookies {
-    char *user, *password, *token, *jwt;
+    char *user, *password, *token, *jwt; /* Cookies that stand in for members of CONNECT. */
+    char *origin, *host;                 /* Headers that are checked again after a reload. */
 };
 
 struct conn {
@@ -67,7 +68,7 @@ struct conn {
     int64_t protocol;
     char *name, *lang, *version, *user; /* "" when not given */
     /* TLS */
-    struct tls_conf *tls; /* of its port, when it came; NULL: none */
+    struct tls_conf *tls; /* of its port; NULL: none */
     const char *tls_version, *tls_cipher; /* NULL: it isn't encrypted */
     bool tls_first;                       /* encrypted before INFO */
     bool tls_peeking;                     /* TLS: its first byte tells what it speaks */
@@ -135,6 +136,12 @@ void conn_op(struct conn *c, const struct parser_op *op, struct slice owner);
 /* ---- conn_login.c: CONNECT ---- */
 void conn_login(struct conn *c, const struct parser_op *op);
 void conn_login_expired(struct wheel_entry *e);
+/* Gives a new connection the rights of a client without credentials. False: there are none. */
+bool conn_login_nobody(struct conn *c);
+/* Counts a connection that works without a CONNECT against its account's limit, which may end it. */
+void conn_login_implied(struct conn *c);
+/* Adds to, or takes from, the count of its account. */
+void conn_login_count(struct conn *c, bool add);
 /* After a reload: who it is now. Subscriptions that are denied now go, with an error. */
 void conn_login_again(struct conn *c);
 /* ---- conn_subs.c ---- */

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/client/account_conns.h"
 #include "broker/client/conn.h"
 #include "broker/client/connect.h"
+#include "broker/client/ws_http.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
 #include "store/base/logger.h"
@@ -18,12 +20,21 @@ static void keep_text(char **to, struct text t)
     if (t.bytes != 0) memcpy(*to, t.at, t.bytes);
 }
 
+/* Returns when the credentials or the client's certificate expire, since 1970; 0: never. */
+static int64_t expires_s(const struct conn *c)
+{
+    struct sock_tls_info tls = {0};
+    if (c->tls_version != NULL && c->sock != NULL) (void)sock_tls_info(sock_ws_below(c->sock), &tls);
+    return exports_sooner(c->identity.expires_s, tls.peer_expires_s);
+}
+
 static void conn_expiry_arm(struct conn *c)
 {
     int64_t now_s = env_wall_ns(c->listener->o.env) / (int64_t)NS_PER_S;
     wheel_stop(c->listener->wheel, &c->expiry);
-    if (c->identity.expires_s == 0) return;
-    int64_t left_s = c->identity.expires_s - now_s;
+    int64_t end_s = expires_s(c);
+    if (end_s == 0) return;
+    int64_t left_s = end_s - now_s;
     if (left_s > CONN_EXPIRY_S_MAX) left_s = CONN_EXPIRY_S_MAX;
     if (left_s < 0) left_s = 0;
     wheel_start_in(c->listener->wheel, &c->expiry, (uint64_t)left_s * NS_PER_S);
@@ -34,7 +45,7 @@ void conn_login_expired(struct wheel_entry *e)
 {
     struct conn *c = CONTAINER_OF(e, struct conn, expiry);
     int64_t now_s = env_wall_ns(c->listener->o.env) / (int64_t)NS_PER_S;
-    if (now_s < c->identity.expires_s) {
+    if (now_s < expires_s(c)) {
         conn_expiry_arm(c);
         return;
     }
@@ -52,11 +63,19 @@ static uint64_t payload_limit(const struct conn *c, const struct auth_identity *
     return max;
 }
 
+void conn_login_count(struct conn *c, bool add)
+{
+    const struct listener_options *o = &c->listener->o;
+    c->account->conns = add ? c->account->conns + 1 : c->account->conns - 1;
+    if (o->counted != NULL) o->counted(o->ctx, c->account);
+}
+
 /* The rights of the identity; the ones before count no more. Its claims are the connection's now.
  */
 static void conn_become(struct conn *c, const struct auth_identity *who)
 {
-    if (c->connected && c->account != NULL) c->account->conns--;
+    bool joins = !c->connected || c->account != who->account;
+    if (joins && c->connected) conn_login_count(c, false);
     if (c->account != who->account) conn_subs_clear(c);
     if (c->identity.claims != who->claims) claims_user_free(c->identity.claims);
     c->identity = *who;
@@ -67,7 +86,7 @@ static void conn_become(struct conn *c, const struct auth_identity *who)
     if (who->method == AUTH_NKEY) keep_text(&c->user, text_of(who->user->nkey));
     conn_expiry_arm(c);
     c->permissions = who->permissions;
-    c->account->conns++;
+    if (joins) conn_login_count(c, true);
     c->connected = true;
     c->limits.auth_pending = false;
     bool responses = c->permissions != NULL && c->permissions->responses;
@@ -80,10 +99,12 @@ static void conn_become(struct conn *c, const struct auth_identity *who)
 static bool account_full(const struct conn *c, const struct auth_identity *who)
 {
     if (c->connected && c->account == who->account) return false; /* it is one of them */
-    return who->account->max_conns >= 0 && who->account->conns >= (uint64_t)who->account->max_conns;
+    const struct account *a = who->account;
+    return a->max_conns >= 0 && account_conns_total(a) >= (uint64_t)a->max_conns;
 }
 
-static void conn_allowed(struct conn *c)
+/* answer: a CONNECT has asked for it. */
+static void conn_admit(struct conn *c, bool answer)
 {
     if (account_full(c, &c->auth.identity)) {
         conn_end(c, PROTO_MAX_ACCOUNT_CONNS, CLOSE_MAX_ACCOUNT_CONNS);
@@ -93,7 +114,7 @@ static void conn_allowed(struct conn *c)
     conn_become(c, &c->auth.identity);
     if (c->state != CONN_OPEN) conn_move(c, CONN_OPEN);
     if (first) conn_first_ping(c);
-    if (c->verbose) conn_send(c, TEXT("+OK\r\n"));
+    if (answer && c->verbose) conn_send(c, TEXT("+OK\r\n"));
     if (first && c->listener->o.client != NULL) {
         c->listener->o.client(c->listener->o.ctx, c, true);
     }
@@ -124,7 +145,7 @@ static void conn_denied(struct conn *c)
 static void conn_verdict(struct conn *c, enum auth_verdict verdict)
 {
     if (verdict == AUTH_OK) {
-        conn_allowed(c);
+        conn_admit(c, true);
     } else {
         conn_denied(c);
     }
@@ -171,28 +192,44 @@ static bool conn_options(struct conn *c, const struct connect_options *o)
     return true;
 }
 
+struct name_check {
+    struct auth *auth;
+    struct auth_request *request;
+};
+
 static bool on_name(void *ctx, const char *name)
 {
-    struct conn *c = ctx;
-    if (auth_check_name(c->listener->auth, &c->auth, name) != AUTH_OK) return false;
-    LOG(DBG, "%s - cid:%llu - Using certificate name \"%s\" for user", c->address,
-        (unsigned long long)c->cid, name);
-    keep_text(&c->user, text_of(c->auth.identity.user->name));
-    return true;
+    const struct name_check *check = ctx;
+    return auth_check_name(check->auth, check->request, name) == AUTH_OK;
 }
 
-/* With verify_and_map the certificate says who it is, whatever it says itself. */
+/* With verify_and_map the certificate names the user, whatever CONNECT says. */
+static bool conn_maps(const struct conn *c)
+{
+    const struct broker_options *o = c->listener->o.broker;
+    if (c->websocket && auth_websocket_overrides(c->listener->auth)) return false;
+    return c->tls != NULL && tls_conf_maps(c->tls) && o->user_count != 0 && !o->password_beside_tls;
+}
+
+static bool conn_map(const struct conn *c, struct auth_request *r)
+{
+    struct name_check check = {.auth = c->listener->auth, .request = r};
+    return c->tls_version != NULL && sock_tls_names(sock_ws_below(c->sock), on_name, &check);
+}
+
 static enum auth_verdict conn_check(struct conn *c)
 {
-    bool maps = c->tls != NULL && tls_conf_maps(c->tls) && c->listener->o.broker->user_count != 0;
-    if (!maps) return auth_check(c->listener->auth, &c->auth);
+    if (!conn_maps(c)) return auth_check(c->listener->auth, &c->auth);
     c->auth.why = NULL;
-    if (c->tls_version == NULL) return AUTH_DENIED; /* let in beside TLS: it has none */
+    if (!conn_map(c, &c->auth)) return AUTH_DENIED;
     if (c->user[0] != '\0')
-        LOG(WRN,
-            "%s - cid:%llu - User \"%.100s\" found in connect proto, but user required from cert",
-            c->address, (unsigned long long)c->cid, c->user);
-    return sock_tls_names(sock_ws_below(c->sock), on_name, c) ? AUTH_OK : AUTH_DENIED;
+        LOG_NATS(WRN,
+                 "%s - cid:%llu - User \"%.100s\" found in connect proto, but user required from cert",
+                 c->address, (unsigned long long)c->cid, c->user);
+    keep_text(&c->user, text_of(c->auth.identity.user->name));
+    LOG(DBG, "%s - cid:%llu - Using certificate name \"%s\" for user", c->address,
+        (unsigned long long)c->cid, c->user);
+    return AUTH_OK;
 }
 
 /* A page doesn't know its user's credentials: they stand in cookies that it can't read. Lent to the
@@ -251,19 +288,68 @@ void conn_login(struct conn *c, const struct parser_op *op)
     connect_free(&o);
 }
 
-/* Who hasn't said who it is has the rights of nobody, as long as nobody has any. */
-static void conn_nobody_again(struct conn *c)
+bool conn_login_nobody(struct conn *c)
 {
     struct auth_request nobody = {.type = c->auth.type};
-    if (c->limits.auth_pending) return; /* it never had any */
-    if (auth_check(c->listener->auth, &nobody) != AUTH_OK) {
-        conn_end(c, PROTO_AUTH_VIOLATION, CLOSE_REVOKED);
-        return;
-    }
-    if (c->account != nobody.identity.account) conn_subs_clear(c);
+    if (conn_maps(c) || auth_check(c->listener->auth, &nobody) != AUTH_OK) return false;
+    if (c->account != NULL && c->account != nobody.identity.account) conn_subs_clear(c);
     c->account = nobody.identity.account;
     c->permissions = nobody.identity.permissions;
-    conn_subs_recheck(c);
+    c->limits.payload_bytes = payload_limit(c, &nobody.identity);
+    conn_expiry_arm(c);
+    return true;
+}
+
+void conn_login_implied(struct conn *c)
+{
+    struct auth_request nobody = {.type = c->auth.type};
+    if (c->state != CONN_NEW || c->account == NULL || c->account->max_conns < 0) return;
+    if (auth_check(c->listener->auth, &nobody) != AUTH_OK) return;
+    c->auth.identity = nobody.identity;
+    conn_admit(c, false);
+}
+
+/* Checks a connection that has sent no CONNECT. */
+static void conn_nobody_again(struct conn *c)
+{
+    if (c->limits.auth_pending) return; /* It has no rights to lose. */
+    if (conn_login_nobody(c)) {
+        conn_subs_recheck(c);
+    } else {
+        conn_end(c, PROTO_AUTH_VIOLATION, CLOSE_REVOKED);
+    }
+}
+
+/* Would the port still accept this connection? sock_tls_recheck covers the certificate. */
+static bool conn_port_allows(struct conn *c)
+{
+    const struct broker_options *o = c->listener->o.broker;
+    c->tls = c->websocket ? o->websocket.tls : o->tls;
+    if (c->tls != NULL && c->tls_version == NULL && (c->websocket || !o->allow_non_tls)) {
+        conn_end(c, PROTO_TLS_REQUIRED, CLOSE_REVOKED);
+        return false;
+    }
+    if (c->cookies == NULL || c->cookies->origin[0] == '\0') return true;
+    const struct ws_request request = {.origin = text_of(c->cookies->origin),
+                                       .host = text_of(c->cookies->host)};
+    if (ws_http_origin_allowed(&request, &o->websocket)) return true;
+    conn_end(c, PROTO_AUTH_VIOLATION, CLOSE_REVOKED);
+    return false;
+}
+
+/* Computes the connection's rights under the new config. False: it has to log in again. */
+static bool conn_identity_again(struct conn *c, struct auth_identity *who)
+{
+    *who = c->identity;
+    if (!conn_maps(c)) {
+        return c->identity.method != AUTH_CERTIFICATE &&
+               auth_again(c->listener->auth, text_of(c->user), &c->identity, who);
+    }
+    struct auth_request mapped = {.type = c->auth.type};
+    if (!conn_map(c, &mapped) || mapped.identity.account != c->account) return false;
+    *who = mapped.identity;
+    keep_text(&c->user, text_of(who->user->name));
+    return true;
 }
 
 /* The password isn't known any more: who was let in stays as long as the user is there. */
@@ -275,12 +361,14 @@ void conn_login_again(struct conn *c)
         conn_end(c, PROTO_AUTH_VIOLATION, CLOSE_AUTH_VIOLATION);
         return;
     }
+    if (!conn_port_allows(c)) return;
+    if (auth_pending(&c->auth) && conn_maps(c)) c->auth.unknown = true;
     if (auth_pending(&c->auth)) auth_pending_again(c->listener->auth, text_of(c->user), &c->auth);
     if (!c->connected) {
         conn_nobody_again(c);
         return;
     }
-    if (!auth_again(c->listener->auth, text_of(c->user), &c->identity, &who)) {
+    if (!conn_identity_again(c, &who)) {
         conn_end(c, who.method == AUTH_JWT ? PROTO_USER_REVOKED : PROTO_AUTH_VIOLATION,
                  CLOSE_REVOKED);
         return;

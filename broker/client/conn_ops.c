@@ -220,5 +220,9 @@ static void conn_trace(const struct conn *c, const struct parser_op *op)
 void conn_op(struct conn *c, const struct parser_op *op, struct slice owner)
 {
     if (logger_wants(LOGGER_TRC)) conn_trace(c, op);
+    if (!c->connected && op->verb != PARSER_CONNECT) {
+        conn_login_implied(c);
+        if (c->state >= CONN_ENDING) return;
+    }
     op_rows[op->verb](c, op, owner);
 }

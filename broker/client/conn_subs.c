@@ -251,12 +251,16 @@ static bool too_deep(struct conn *c, struct text subject)
     return true;
 }
 
-static bool over_limit(const struct conn *c)
+/* As in nats-server, the account's limit is for each of its connections. */
+static uint64_t subs_limit(const struct conn *c)
 {
-    uint32_t own = c->listener->o.broker->max_subscriptions;
-    if (own != 0 && c->sub_count >= own) return true;
-    if (c->max_subs >= 0 && c->sub_count >= (uint64_t)c->max_subs) return true;
-    return c->account->max_subs >= 0 && c->account->subs >= (uint64_t)c->account->max_subs;
+    uint32_t server = c->listener->o.broker->max_subscriptions;
+    uint64_t limit = server == 0 ? UINT64_MAX : server;
+    const int64_t others[] = {c->max_subs, c->account->max_subs};
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++) {
+        if (others[i] >= 0 && (uint64_t)others[i] < limit) limit = (uint64_t)others[i];
+    }
+    return limit;
 }
 
 void conn_subs_add(struct conn *c, const struct parser_op *op)
@@ -272,7 +276,7 @@ void conn_subs_add(struct conn *c, const struct parser_op *op)
         error_denied(c, op->subject, op->queue);
         return;
     }
-    if (over_limit(c)) {
+    if (c->sub_count >= subs_limit(c)) {
         conn_complain(c, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
         conn_error(c, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
         return;
@@ -302,6 +306,10 @@ void conn_subs_recheck(struct conn *c)
 {
     LIST_FOREACH_SAFE (at, next, &c->subs) {
         struct conn_sub *s = CONTAINER_OF(at, struct conn_sub, sub.in_conn);
+        if (too_deep(c, s->sub.subject)) {
+            sub_drop(c, s);
+            continue;
+        }
         if (permissions_subscribe(c->permissions, s->sub.subject, s->sub.queue, &s->filtered))
             continue;
         char text[CONN_SHOWN_BYTES * 2 + 128];
@@ -311,4 +319,5 @@ void conn_subs_recheck(struct conn *c)
         conn_error(c, text);
         sub_drop(c, s);
     }
+    if (c->sub_count > subs_limit(c)) conn_end(c, PROTO_MAX_SUBSCRIPTIONS, CLOSE_MAX_SUBSCRIPTIONS);
 }

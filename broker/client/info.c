@@ -4,8 +4,10 @@
 #include "store/base/json_out.h"
 
 /* With no_auth_user nobody must show credentials, whatever is configured. */
-static bool info_auth_required(const struct listener *l)
+static bool info_auth_required(const struct conn *c)
 {
+    const struct listener *l = c->listener;
+    if (c->websocket && auth_websocket_overrides(l->auth)) return true;
     return auth_required(l->auth) && l->o.broker->no_auth_user == NULL;
 }
 
@@ -32,7 +34,7 @@ static void info_server(const struct conn *c, struct json_out *j)
     json_out_string(j, "host", c->websocket ? o->websocket.host : o->host);
     json_out_i64(j, "port", c->websocket ? l->ws_port : l->port);
     json_out_bool(j, "headers", !o->no_headers);
-    if (info_auth_required(l)) json_out_bool(j, "auth_required", true);
+    if (info_auth_required(c)) json_out_bool(j, "auth_required", true);
     info_tls(c, j);
     json_out_u64(j, "max_payload", o->max_payload);
     if (!o->jetstream) return;

@@ -76,7 +76,7 @@ static void listener_tell_tls(const struct listener *l)
     if (o->tls == NULL) return;
     LOG(INF, "TLS %s for client connections", o->allow_non_tls ? "available" : "required");
     if (tls_conf_first(o->tls, &wait_ns) && wait_ns == 0)
-        LOG(WRN, "Clients that are not using \"TLS Handshake First\" option will fail to connect");
+        LOG_NATS(WRN, "Clients that are not using \"TLS Handshake First\" option will fail to connect");
 }
 
 int listener_open(struct listener *l)
@@ -141,19 +141,18 @@ void listener_tell_info(struct listener *l)
     }
 }
 
-/* So many connections, of one account or (NULL) of all, are over a limit: the newest go. */
-static void listener_trim(struct listener *l, const struct account *a, uint64_t more)
+void listener_trim(struct listener *l, const struct account *a, uint64_t keep)
 {
-    for (struct list_node *at = l->conns.head.prev; more != 0 && at != &l->conns.head;) {
+    LIST_FOREACH_SAFE (at, next, &l->conns) {
         struct conn *c = CONTAINER_OF(at, struct conn, in_listener);
-        at = at->prev;
-        if (a != NULL && (!c->connected || c->account != a)) continue;
-        if (a != NULL) {
+        if (c->state >= CONN_ENDING || (a != NULL && (!c->connected || c->account != a))) continue;
+        if (keep != 0) {
+            keep--;
+        } else if (a != NULL) {
             conn_end(c, PROTO_MAX_ACCOUNT_CONNS, CLOSE_MAX_ACCOUNT_CONNS);
         } else {
             conn_end(c, PROTO_MAX_CONNECTIONS, CLOSE_MAX_CONNECTIONS);
         }
-        more--;
     }
 }
 
@@ -167,11 +166,11 @@ uint64_t listener_most(const struct listener *l)
 static void listener_limits(struct listener *l)
 {
     uint64_t most = listener_most(l);
-    if (l->conn_count > most) listener_trim(l, NULL, l->conn_count - most);
+    if (l->conn_count > most) listener_trim(l, NULL, most);
     struct account *a = NULL;
     while ((a = accounts_next(l->o.broker->accounts, a)) != NULL) {
         if (a->max_conns >= 0 && a->conns > (uint64_t)a->max_conns)
-            listener_trim(l, a, a->conns - (uint64_t)a->max_conns);
+            listener_trim(l, a, (uint64_t)a->max_conns);
     }
 }
 

@@ -20,6 +20,8 @@ struct listener_options {
     struct text (*urls)(void *ctx, bool websocket);
     /* A client logged in (true); or one that had is going, or that was denied. NULL: nobody asks. */
     void (*client)(void *ctx, const struct conn *c, bool connected);
+    /* The account's number of connections has changed. May be NULL. */
+    void (*counted)(void *ctx, const struct account *a);
     /* Nobody took a message with a reply subject. True: somebody else answers it later. NULL: no.
      */
     bool (*nobody)(void *ctx, const struct message *m);
@@ -88,6 +90,8 @@ void listener_hold(struct listener *l, bool hold);
 void listener_tell_info(struct listener *l);
 /* So many connections at most. */
 uint64_t listener_most(const struct listener *l);
+/* Keeps the `keep` oldest connections of the account, or of all if it is NULL; closes the rest. */
+void listener_trim(struct listener *l, const struct account *a, uint64_t keep);
 /* Users, permissions and limits were exchanged: checks everybody again. */
 void listener_reload(struct listener *l);
 /* Room for at least `bytes` in the shared read buffer. */

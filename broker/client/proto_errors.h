@@ -43,6 +43,7 @@
     X(MAX_CONNECTIONS,    "Maximum Connections Exceeded")                                          \
     X(MAX_ACCOUNT_CONNS,  "Maximum Account Connections Exceeded")                                  \
     X(MAX_PAYLOAD,        "Maximum Message Payload Exceeded")                                      \
+    X(MAX_SUBSCRIPTIONS,  "Maximum Subscriptions Exceeded")                                        \
     X(MAX_CONTROL_LINE,   "Maximum Control Line Exceeded")                                         \
     X(SHUTDOWN,           "Server Shutdown")                                                       \
     X(MISSING_ACCOUNT,    "Missing Account")                                                       \

@@ -69,7 +69,9 @@ int strangers_open(struct strangers *s)
         if (wanted->host == NULL) continue;
         int rc = s->o->net->ops->listen(s->o->net, wanted->host, &port, on_accepted, p, &p->sock);
         if (rc != 0) {
-            LOG(ERR, "%s port %d: %s", p->row->what, wanted->port, err_text(rc));
+            LOG_CODE(ERR, LOG_LISTEN,
+                     "Cannot listen on %s port %d: %s; free the port or remove the block",
+                     p->row->what, wanted->port, err_text(rc));
             return rc;
         }
         p->port = port;

@@ -83,6 +83,13 @@ static void greet_refuse(struct ws_greet *g, struct ws_refusal refusal)
     greet_end(g);
 }
 
+static char *text_copy(struct text t)
+{
+    char *copy = check_alloc(t.bytes + 1);
+    if (t.bytes != 0) memcpy(copy, t.at, t.bytes);
+    return copy;
+}
+
 static struct conn_cookies *greet_cookies(const struct ws_greet *g, const struct ws_request *r)
 {
     const struct broker_websocket *o = ws_options(g->ws);
@@ -92,9 +99,10 @@ static struct conn_cookies *greet_cookies(const struct ws_greet *g, const struct
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         struct text value = {0};
         if (names[i] != NULL) value = ws_http_cookie(r, names[i]);
-        *to[i] = check_alloc(value.bytes + 1);
-        if (value.bytes != 0) memcpy(*to[i], value.at, value.bytes);
+        *to[i] = text_copy(value);
     }
+    cookies->origin = text_copy(r->origin);
+    cookies->host = text_copy(r->host);
     return cookies;
 }
 
@@ -114,7 +122,8 @@ static void greet_upgrade(struct ws_greet *g, const struct ws_request *r, struct
     }
     const struct sock_ws_options o = {
         .env = l->o.env, .buffer = w->buffer, .first = rest.at, .first_bytes = rest.bytes};
-    struct conn_cookies *cookies = r->cookie.bytes == 0 ? NULL : greet_cookies(g, r);
+    bool kept = r->cookie.bytes != 0 || r->origin.bytes != 0;
+    struct conn_cookies *cookies = kept ? greet_cookies(g, r) : NULL;
     struct sock *s = sock_ws_new(g->sock, &o);
     greet_free(g);
     conn_accept_ws(l, s, cookies);
@@ -233,7 +242,8 @@ int ws_open(struct ws *w)
     w->port = w->listener->ws_port = port;
     LOG(INF, "Listening for websocket clients on %s://%s:%d", o->tls == NULL ? "ws" : "wss",
         o->host, port);
-    if (o->tls == NULL) LOG(WRN, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
+    if (o->tls == NULL)
+        LOG_NATS(WRN, "Websocket not configured with TLS. DO NOT USE IN PRODUCTION!");
     return 0;
 }
 

@@ -188,7 +188,7 @@ static bool origin_listed(const struct origin *origin, const struct broker_webso
 }
 
 /* Who sends no origin is no browser: nobody's page is behind it. */
-static bool origin_allowed(const struct ws_request *r, const struct broker_websocket *o)
+bool ws_http_origin_allowed(const struct ws_request *r, const struct broker_websocket *o)
 {
     struct origin origin;
     if (r->origin.at == NULL || (!o->same_origin && o->origin_count == 0)) return true;
@@ -213,7 +213,7 @@ struct ws_refusal ws_http_judge(const struct ws_request *r, const struct broker_
         {r->version, {400, "invalid version"}},
         {!text_equal(r->path, TEXT("/leafnode")), {404, "leaf nodes are not supported"}},
         {!text_equal(r->path, TEXT("/mqtt")), {404, "MQTT is not supported"}},
-        {origin_allowed(r, o), {403, "origin not allowed"}},
+        {ws_http_origin_allowed(r, o), {403, "origin not allowed"}},
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         if (!rows[i].good) return rows[i].refusal;

@@ -19,6 +19,8 @@ struct ws_refusal {
 /* head: a whole one, with its blank line. E_MALFORMED. */
 NODISCARD int ws_http_parse(struct text head, struct ws_request *out);
 struct ws_refusal ws_http_judge(const struct ws_request *r, const struct broker_websocket *o);
+/* Applies same_origin and allowed_origins. It reads only r->origin and r->host. */
+bool ws_http_origin_allowed(const struct ws_request *r, const struct broker_websocket *o);
 void ws_http_welcome(const struct ws_request *r, const char *headers, struct writer *w);
 void ws_http_refuse(struct ws_refusal refusal, struct writer *w);
 /* The value of a cookie; at == NULL: it isn't there. */

@@ -37,6 +37,8 @@ struct import {
     bool share, allow_trace;
     uint64_t answer_ns;
     struct account_export latency; /* its latency_* alone; the subject is ours */
+    const struct account_import *partial; /* Its export is checked per message; NULL: not needed. */
+    uint64_t key; /* A digest of accounts and subjects, which is the same after a reload. */
 };
 /* What an account has that takes part: the answers' subscription where others ask, what its own
  * clients ask elsewhere, and streams that come in. */
@@ -58,6 +60,7 @@ struct answer {
     enum response_kind response;
     uint64_t answer_ns;
     struct latency *latency; /* NULL: not measured */
+    uint64_t import_key;     /* Of the import through which the request came. */
     char token[TOKEN_BYTES];
     size_t reply_bytes;
     char reply[];
@@ -66,6 +69,8 @@ struct imports {
     struct imports_options o;
     struct accounts *accounts_all;
     struct wheel *wheel;
+    struct wheel_entry expiry; /* Of the import that expires next. */
+    int64_t expiry_s;
     struct list all, accounts;
     struct map answers;
     unsigned depth;
@@ -170,6 +175,7 @@ static struct answer *answer_new(struct imports *i, const struct import *from, s
     a->expiry.cb = answer_expired;
     a->response = from->response;
     a->answer_ns = from->answer_ns;
+    a->import_key = from->key;
     a->away = from->target;
     a->home = from->sub.account;
     random_token(i->o.env, a->token);
@@ -311,6 +317,7 @@ static bool service_deliver(struct sub *s, const struct message *m)
     struct text to = mapped(im, message_route(m), room, sizeof room);
     struct answer *a = NULL;
     if (to.bytes == 0 || m->streamed) return false;
+    if (im->partial != NULL && !exports_allow(s->account, im->partial, to)) return false;
     struct message out = *m;
     out.account = im->target;
     out.imported = true;
@@ -345,6 +352,8 @@ static bool stream_deliver(struct sub *s, const struct message *m)
     if (m->imported) return false; /* what others say here isn't ours to pass on */
     struct text to = mapped(im, message_route(m), room, sizeof room);
     if (to.bytes == 0) return false;
+    if (im->partial != NULL && !exports_allow(im->target, im->partial, message_route(m)))
+        return false;
     struct message out = *m;
     out.account = im->target;
     out.imported = out.streamed = true;
@@ -377,7 +386,8 @@ static bool answer_deliver(struct sub *s, const struct message *m)
         const struct import back = {.target = a->home,
                                     .sub = {.account = a->away},
                                     .response = RESPONSE_SINGLE,
-                                    .answer_ns = a->answer_ns};
+                                    .answer_ns = a->answer_ns,
+                                    .key = a->import_key};
         out.reply = answer_subject(answer_new(ia->imports, &back, m->reply), reply);
         a = answer_find(ia, message_route(m)); /* the oldest had to go: was it this one? */
         if (a == NULL) return pass(ia->imports, &out) != 0;
@@ -504,6 +514,10 @@ static void import_open(struct imports *i, struct account *importer, struct acco
     im->response = from->by->response;
     im->answer_ns = from->by->threshold_ns != 0 ? from->by->threshold_ns : IMPORTS_ANSWER_NS;
     im->share = from->share;
+    im->partial = from->partial ? from : NULL;
+    const char *const names[] = {importer->name, from->from->name, from->subject};
+    for (size_t k = 0; k < ARRAY_COUNT(names); k++)
+        im->key = map_hash(im->key, text_of(names[k]));
     im->latency.latency_percent = from->by->latency_percent;
     if (from->by->latency_subject != NULL)
         im->latency.latency_subject = check_strdup(from->by->latency_subject);
@@ -558,18 +572,56 @@ static void imports_map(struct imports *i, struct account *a)
         LOG_CODE(WRN, LOG_CONFIG, "account %s: mappings have no effect: %s", a->name, why);
 }
 
+/* A stream of answers must not outlive the import that it came through. */
+static void answers_prune(struct imports *i)
+{
+    struct map keys;
+    map_init(&keys, 0, NULL);
+    LIST_FOREACH (at, &i->all) {
+        struct import *im = CONTAINER_OF(at, struct import, node);
+        if (map_get_u64(&keys, im->key) == NULL) map_put_u64(&keys, im->key, im);
+    }
+    LIST_FOREACH (at, &i->accounts) {
+        LIST_FOREACH_SAFE (n, next, &CONTAINER_OF(at, struct import_account, node)->asked) {
+            struct answer *a = CONTAINER_OF(n, struct answer, node);
+            if (map_get_u64(&keys, a->import_key) == NULL) answer_drop(a);
+        }
+    }
+    map_free(&keys);
+}
+
+static int64_t now_s(const struct imports *i)
+{
+    return env_wall_ns(i->o.env) / (int64_t)NS_PER_S;
+}
+
+/* The wall clock decides, and it may be set, so it is read at least once a minute. */
+static void expiry_due(struct wheel_entry *e)
+{
+    struct imports *i = CONTAINER_OF(e, struct imports, expiry);
+    int64_t left_s = i->expiry_s - now_s(i);
+    if (left_s <= 0) {
+        i->o.expired(i->o.ctx);
+        return;
+    }
+    uint64_t wait_ns = (uint64_t)(left_s < 60 ? left_s : 60) * NS_PER_S;
+    wheel_start_in(i->wheel, e, wait_ns - (uint64_t)env_wall_ns(i->o.env) % NS_PER_S);
+}
+
 void imports_apply(struct imports *i, struct accounts *accounts)
 {
     i->accounts_all = accounts;
     struct account *system = accounts_system(accounts);
     imports_clear(i);
+    i->expiry_s = 0;
     for (struct account *a = NULL; (a = accounts_next(accounts, a)) != NULL;) {
         a->js_imported = a->js_domain_imported = false;
         imports_map(i, a);
-        if (system != NULL && a != system) open_builtin(i, a, system);
+        if (system != NULL && a != system && !system->closed) open_builtin(i, a, system);
         for (size_t k = 0; k < a->links.import_count; k++) {
             struct account_import *from = &a->links.imports[k];
             const char *why;
+            i->expiry_s = exports_sooner(i->expiry_s, exports_expire(from, now_s(i)));
             if (exports_check(a, from, &why) == 0) {
                 import_open(i, a, from);
             } else {
@@ -577,6 +629,9 @@ void imports_apply(struct imports *i, struct accounts *accounts)
             }
         }
     }
+    answers_prune(i);
+    wheel_stop(i->wheel, &i->expiry);
+    if (i->expiry_s != 0 && i->o.expired != NULL) wheel_start_in(i->wheel, &i->expiry, 0);
 }
 
 /* ---- start and stop ---- */
@@ -586,6 +641,7 @@ struct imports *imports_new(const struct imports_options *o)
     struct imports *i = check_alloc(sizeof *i);
     i->o = *o;
     i->wheel = wheel_new(o->env);
+    i->expiry.cb = expiry_due;
     list_init(&i->all);
     list_init(&i->accounts);
     map_init(&i->answers, env_random(o->env), answer_key);
@@ -620,6 +676,7 @@ void imports_free(struct imports *i)
         free(ia);
     }
     map_free(&i->answers);
+    wheel_stop(i->wheel, &i->expiry);
     wheel_free(i->wheel);
     free(i);
 }

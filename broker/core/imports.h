@@ -29,12 +29,14 @@ struct imports_options {
     /* Who asks, as a JSON object, for the header Nats-Request-Info; share: all that may be told.
      * NULL: no such header. Returns the time from here to there and back, 0: not known. */
     uint64_t (*info)(void *ctx, const struct message *m, bool share, struct writer *w);
+    /* Called when an import expires; it has to call imports_apply. May be NULL. */
+    void (*expired)(void *ctx);
     void *ctx;
 };
 struct imports;
 struct imports *imports_new(const struct imports_options *o);
 void imports_free(struct imports *i);
 /* Makes the subscriptions and mappings that the accounts' links ask for, in place of those there
- * are. Answers under way still arrive. An import whose export is missing is left out, with a line
- * in the log. */
+ * are. Answers under way still arrive if their import remains. An import that is not permitted is
+ * left out, with a line in the log. */
 void imports_apply(struct imports *i, struct accounts *accounts);

@@ -4,13 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "broker/auth/claims.h"
 #include "broker/auth/permissions.h"
+#include "cmd/conf/conf_cluster.h"
 #include "cmd/conf/conf_lex.h"
 #include "cmd/conf/conf_links.h"
 #include "cmd/conf/conf_load.h"
 #include "cmd/conf/conf_operator.h"
+#include "cmd/conf/conf_tls.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/base/map.h"
@@ -192,6 +195,9 @@ static void finish_users(struct conf_loader *l)
     if (auth->user != NULL && auth->token != NULL) problem(l, "cannot have a user/pass and token");
     if (auth->password != NULL && auth->user == NULL) /* as in nats-server, which says nothing */
         conf_value_warn(l, NULL, "the password has no effect: it needs a user name beside it");
+    if (auth->default_permissions != NULL && auth->user == NULL && auth->users.count == 0)
+        conf_value_warn(l, NULL,
+                        "authorization.default_permissions has no effect: the block has no users");
     const char *const anonymous[] = {c->no_auth_user, c->websocket.no_auth_user};
     for (size_t i = 0; i < ARRAY_COUNT(anonymous); i++) {
         if (anonymous[i] == NULL || map_get(&names, text_of(anonymous[i])) != NULL) continue;
@@ -204,29 +210,6 @@ static void finish_users(struct conf_loader *l)
     map_free(&names);
 }
 
-static bool has_space(const char *text)
-{
-    return text != NULL && strpbrk(text, " \t\r\n") != NULL;
-}
-
-static void finish_cluster(struct conf_loader *l)
-{
-    struct conf *c = l->conf;
-    struct conf_cluster *k = &c->cluster;
-    if (has_space(c->server_name)) problem(l, "server name cannot contain spaces");
-    if (has_space(k->name)) problem(l, "cluster name cannot contain spaces");
-    if (k->listen.port == 0 && k->route_count != 0)
-        problem(l, "solicited routes require cluster capabilities, e.g. --cluster");
-    if (k->listen.port != 0 && c->jetstream.enabled) {
-        if (c->server_name == NULL)
-            problem(l, "jetstream cluster requires `server_name` to be set");
-        if (k->name == NULL) problem(l, "jetstream cluster requires `cluster.name` to be set");
-    }
-    if (k->authorization.users.count != 0)
-        problem(l, "cluster authorization does not allow multiple users");
-    if (k->authorization.token != NULL) problem(l, "cluster authorization does not support tokens");
-}
-
 static void finish_accounts(struct conf_loader *l)
 {
     struct conf *c = l->conf;
@@ -235,21 +218,16 @@ static void finish_accounts(struct conf_loader *l)
         found = strcmp(c->accounts[i].name, c->system_account) == 0;
     for (size_t i = 0; i < c->account_claims_count && !found; i++)
         found = strcmp(conf_operator_name(c, i), c->system_account) == 0;
-    if (!found)
+    bool unread = conf_operator_mode(c) && c->errors != 0; /* Its accounts were not loaded. */
+    if (!found && !unread)
         conf_value_error(l, NULL, "system_account: account \"%s\" is not configured",
                          c->system_account);
     if (c->no_system_account && c->system_account != NULL)
         problem(l, "can not set both system_account and no_system_account");
-}
-
-static void check_tls(struct conf_loader *l, const char *where, const struct conf_tls *tls)
-{
-    if (!tls->given || tls->certs != NULL) return;
-    if (tls->cert_file == NULL)
-        conf_value_error(l, NULL,
-                         "%s: error parsing X509 certificate/key pair: missing 'cert_file'", where);
-    else if (tls->key_file == NULL)
-        conf_value_error(l, NULL, "%s: missing 'key_file' in TLS configuration", where);
+    for (size_t i = 0; i < c->account_count && c->no_system_account; i++) {
+        if (strcmp(c->accounts[i].name, "$SYS") == 0)
+            problem(l, "no_system_account: an account may not be called $SYS then; rename it");
+    }
 }
 
 /* Configs of clients' suites name these blocks everywhere, so they may stand there; but nobody must
@@ -266,19 +244,103 @@ static void warn_unserved(struct conf_loader *l)
                   {"leafnodes.remotes", c->leafnodes.remotes != NULL}};
     for (size_t i = 0; i < ARRAY_COUNT(blocks); i++) {
         if (!blocks[i].given) continue;
-        conf_value_warn(l, NULL, "%s is not supported: who comes is refused, nobody is dialled",
+        conf_value_warn(l, NULL, "%s is not supported: its port refuses connections, and nothing is dialled",
                         blocks[i].name);
+    }
+}
+
+static void check_websocket_login(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    const struct conf_auth *auth = &c->websocket.authorization;
+    bool users = c->authorization.users.count != 0 || conf_operator_mode(c);
+    for (size_t i = 0; i < c->account_count; i++)
+        users = users || c->accounts[i].users.count != 0;
+    if (users && (auth->user != NULL || auth->token != NULL))
+        conf_value_error(l, NULL,
+                         "websocket authentication %s not compatible with presence of users/nkeys",
+                         auth->user != NULL ? "username" : "token");
+    if (auth->user != NULL && auth->token != NULL)
+        problem(l, "websocket.authorization cannot have a user/pass and token");
+    if (auth->password != NULL && auth->user == NULL)
+        problem(l, "websocket.authorization has a password without a user");
+    if (c->websocket.jwt_cookie != NULL && !conf_operator_mode(c))
+        conf_value_warn(l, NULL, "websocket.jwt_cookie has no effect: there is no operator");
+}
+
+static bool is_reserved_header(const char *name)
+{
+    static const char *const names[] = {"host", "content-length", "connection", "upgrade",
+                                        "nats-no-masking"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (strcasecmp(name, names[i]) == 0) return true;
+    }
+    return strncasecmp(name, "sec-websocket-", 14) == 0;
+}
+
+/* Checks a map of strings. Those of `headers` must fit into one line of HTTP. */
+static void check_pairs(struct conf_loader *l, const struct conf_node *map, bool headers)
+{
+    if (map == NULL) return;
+    if (map->kind != CONF_MAP) {
+        conf_value_error(l, map, "%s: expected a map", map->key);
+        return;
+    }
+    for (const struct conf_node *n = map->first; n != NULL; n = n->next) {
+        const char *value;
+        if (!conf_value_text(l, n, &value) || !headers) continue;
+        if (is_reserved_header(n->key) || strpbrk(n->key, "\r\n") != NULL ||
+            strpbrk(value, "\r\n") != NULL)
+            conf_value_error(l, n, "websocket: invalid header \"%s\" not allowed", n->key);
     }
 }
 
 static void finish_websocket(struct conf_loader *l)
 {
     const struct conf_websocket *w = &l->conf->websocket;
-    if (!w->given || w->listen.port == 0) return;
+    if (!w->given) return;
+    if (w->listen.port == 0) {
+        conf_value_warn(l, NULL, "websocket has no effect: it has no port to listen on");
+        return;
+    }
     if (!w->tls.given && !w->no_tls) problem(l, "websocket requires TLS configuration");
-    check_tls(l, "websocket", &w->tls);
-    if (w->compression)
-        conf_value_warn(l, NULL, "websocket.compression has no effect: it is not supported");
+    check_websocket_login(l);
+    check_pairs(l, w->headers, true);
+    for (size_t i = 0; i < w->allowed_origins.count; i++) {
+        const char *origin = w->allowed_origins.at[i];
+        if (strncasecmp(origin, "http://", 7) == 0 || strncasecmp(origin, "https://", 8) == 0)
+            continue;
+        conf_value_warn(l, NULL,
+                        "websocket: allowed origin \"%s\" matches no page: it needs http:// or https://",
+                        origin);
+    }
+}
+
+/* To nats-server an empty string is the same as a key that is left out. Templates write them. */
+static void unset_empty_texts(struct conf_loader *l)
+{
+    struct conf *c = l->conf;
+    struct conf_websocket *w = &c->websocket;
+    const char **const names[] = {
+        &c->no_auth_user,   &w->no_auth_user,     &c->system_account, &c->default_sentinel,
+        &c->server_name,    &c->jetstream.domain, &c->tls.ca_file,    &c->cluster.tls.ca_file,
+        &w->tls.ca_file,    &w->jwt_cookie,       &c->pid_file,       &c->ports_file_dir,
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (*names[i] != NULL && **names[i] == 0) *names[i] = NULL;
+    }
+    struct conf_auth *const blocks[] = {&c->authorization, &w->authorization};
+    for (size_t i = 0; i < ARRAY_COUNT(blocks); i++) {
+        struct conf_auth *a = blocks[i];
+        bool named = a->user != NULL || a->token != NULL;
+        const char **const fields[] = {&a->user, &a->password, &a->token};
+        for (size_t k = 0; k < ARRAY_COUNT(fields); k++) {
+            if (*fields[k] != NULL && **fields[k] == 0) *fields[k] = NULL;
+        }
+        if (named && a->user == NULL && a->token == NULL && a->users.count == 0)
+            conf_value_warn(l, NULL, "%sauthorization has no effect: its user or token is empty",
+                            i == 0 ? "" : "websocket.");
+    }
 }
 
 /* Names of files are added to it where there is room for so much. */
@@ -293,6 +355,11 @@ int conf_finish(struct conf *c)
     struct conf_loader l = loader_of(c);
     l.last = &l.todo;
     if (c->listen.port == 0) c->listen.port = PORT_DEFAULT;
+    unset_empty_texts(&l);
+    check_pairs(&l, c->server_metadata, false);
+    if (c->max_connections <= 0)
+        conf_value_warn(&l, NULL, "max_connections is %lld: no client can connect",
+                        (long long)c->max_connections);
     if (c->max_payload > c->max_pending)
         conf_value_error(&l, NULL, "max_payload (%lld) cannot be higher than max_pending (%lld)",
                          (long long)c->max_payload, (long long)c->max_pending);
@@ -300,20 +367,18 @@ int conf_finish(struct conf *c)
         problem(&l, "lame duck grace period should be strictly lower than lame duck duration");
     if (c->jetstream.domain != NULL && strpbrk(c->jetstream.domain, " .*>\t\r\n") != NULL)
         problem(&l, "invalid domain name: may not contain ., *, > or spaces");
-    if (c->log_bytes_max != 0 && c->log_file == NULL)
+    if (c->log_bytes_max > 0 && c->log_file == NULL)
         conf_value_warn(&l, NULL, "logfile_size_limit has no effect: there is no log_file");
     check_store_dir(&l, c->store_dir);
     check_store_dir(&l, c->jetstream.store_dir);
     conf_operator_check(&l);
     finish_users(&l);
-    finish_cluster(&l);
+    conf_cluster_finish(&l);
     finish_accounts(&l);
     warn_unserved(&l);
     finish_websocket(&l);
-    if (c->https.port != 0 && !c->tls.given) problem(&l, "TLS cert and key required for HTTPS");
     conf_links_check(&l);
-    check_tls(&l, "tls", &c->tls);
-    check_tls(&l, "cluster", &c->cluster.tls);
+    conf_tls_finish(&l);
     return c->errors == 0 ? 0 : E_INVAL;
 }
 
@@ -322,4 +387,6 @@ void conf_log_warnings(const struct conf *c)
 {
     for (size_t i = 0; i < c->warnings.count; i++)
         logger_line(LOGGER_WRN, LOG_CONFIG, "%s", c->warnings.at[i]);
+    for (size_t i = 0; i < c->notes.count; i++)
+        LOG(INF, "%s", c->notes.at[i]);
 }

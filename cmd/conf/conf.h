@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "broker/auth/route_auth.h"
 #include "cmd/conf/conf_tree.h"
 #include "store/base/arena.h"
 #include "store/base/check.h"
@@ -34,6 +35,7 @@ struct conf_tls {
     bool given;
     const char *cert_file, *key_file, *ca_file;
     bool verify, verify_and_map, insecure, handshake_first;
+    bool verify_optional, known_urls, allow_insecure_suites;
     const char *min_version; /* "1.2", "1.3" */
     int64_t first_wait_ns; /* of handshake_first: for so long only; 0: for ever */
     int64_t timeout_ns, connection_rate_limit;
@@ -55,7 +57,7 @@ struct conf_users {
 struct conf_auth {
     bool given;
     const char *user, *password, *token;
-    int64_t timeout_ns;
+    int64_t timeout_ns; /* 0: not given */
     struct conf_users users;
     struct permissions *default_permissions;
 };
@@ -70,7 +72,7 @@ struct conf_export {
 };
 struct conf_import {
     bool given;
-    bool is_service;
+    bool is_service, has_source;
     const char *account, *subject;
     const char *prefix, *to;
     bool share, allow_trace;
@@ -88,7 +90,7 @@ struct conf_account_limits {
 };
 struct conf_account {
     bool given;
-    const char *name, *nkey;
+    const char *name;
     struct conf_users users;
     struct permissions *default_permissions;
     struct conf_account_js jetstream;
@@ -100,7 +102,7 @@ struct conf_account {
 };
 struct conf_js_limits {
     bool given;
-    int64_t max_ack_pending, max_request_batch, duplicate_window_ns;
+    int64_t max_ack_pending, max_request_batch, duplicate_window_ns, default_max_consumers;
 };
 struct conf_jetstream {
     bool given, enabled;
@@ -110,6 +112,7 @@ struct conf_jetstream {
     int64_t scrub_rate;              /* bytes a second that are verified; -1: a default; 0: none */
     int64_t raft_log_max;            /* bytes of log that are kept; 0: a default */
     int64_t memory_budget;           /* Bytes for caches and indexes; 0: a share of the machine's. */
+    int64_t voter_wait_ns;
     bool strict;
     struct conf_js_limits limits;
 };
@@ -126,13 +129,15 @@ struct conf_cluster {
     struct conf_tls tls;
     struct conf_route *routes;
     size_t route_count;
-    int64_t connect_retries;
+    struct permissions *permissions; /* NULL: all */
+    struct route_auth_options auth;  /* Derived from the fields above by conf_finish. */
 };
 struct conf_websocket {
     bool given;
     struct conf_listen listen;
     struct conf_tls tls;
-    bool no_tls, same_origin, compression;
+    struct conf_auth authorization;
+    bool no_tls, same_origin;
     struct conf_texts allowed_origins;
     int64_t handshake_timeout_ns, ping_interval_ns;
     const char *no_auth_user, *jwt_cookie, *user_cookie, *pass_cookie, *token_cookie;
@@ -185,7 +190,8 @@ struct conf {
     struct conf_unserved mqtt, leafnodes, gateway;
     const struct conf_node *mappings;
     struct conf_texts operators; /* JWTs, or files with them */
-    struct conf_texts trusted_keys;
+    struct conf_texts trusted_keys, pinned_accounts;
+    const char *default_sentinel;
     const struct conf_node *resolver, *resolver_preload;
 
     const char *file; /* that was read; NULL: none */
@@ -194,6 +200,7 @@ struct conf {
     struct arena arena;
     const struct conf_origin *origins; /* the latest assignment */
     struct conf_texts warnings;       /* for the log, once it is open */
+    struct conf_texts notes;          /* Likewise, but only informative. */
     struct permissions **permissions; /* all that were made */
     size_t permissions_count;
     struct claims_operator **operator_claims; /* conf_operator.c's */

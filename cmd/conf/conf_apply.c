@@ -37,11 +37,6 @@ static int port_or_any(int64_t port)
 
 /* ---- limits ---- */
 
-static uint32_t unlimited(int64_t value, uint32_t none)
-{
-    return value <= 0 ? none : (uint32_t)value;
-}
-
 /* Clients that took the last descriptor ended the node: its store couldn't make a file any more. Nor
  * could that of the next one that they went to. The store is open twice while a checkpoint is read. */
 static uint32_t room_connections(void)
@@ -52,12 +47,11 @@ static uint32_t room_connections(void)
     return (uint32_t)(others < all / 4 * 3 ? all - others : all / 4);
 }
 
-/* Who isn't told otherwise has a second after the longest handshake. */
+/* The default is a second more than the longest TLS handshake. */
 static uint64_t auth_timeout_ns(const struct conf *c)
 {
-    bool absent = c->authorization.timeout_ns == AUTH_TIMEOUT_NS;
-    return (uint64_t)(absent && c->tls.given ? c->tls.timeout_ns + TLS_AUTH_NS
-                                             : c->authorization.timeout_ns);
+    if (c->authorization.timeout_ns != 0) return (uint64_t)c->authorization.timeout_ns;
+    return (uint64_t)(c->tls.given ? c->tls.timeout_ns + TLS_AUTH_NS : AUTH_TIMEOUT_NS);
 }
 
 void conf_apply_limits(const struct conf *c, struct broker_options *o)
@@ -65,9 +59,10 @@ void conf_apply_limits(const struct conf *c, struct broker_options *o)
     o->max_payload = (uint64_t)c->max_payload;
     o->max_control_line = (uint64_t)c->max_control_line;
     o->max_pending = (uint64_t)c->max_pending;
-    o->max_connections = unlimited(c->max_connections, UINT32_MAX);
+    o->max_connections = c->max_connections <= 0 ? 0 : (uint32_t)c->max_connections;
+    o->no_clients = c->max_connections <= 0;
     o->room_connections = room_connections();
-    o->max_subscriptions = unlimited(c->max_subscriptions, 0);
+    o->max_subscriptions = c->max_subscriptions <= 0 ? 0 : (uint32_t)c->max_subscriptions;
     o->max_sub_tokens = (uint32_t)c->max_sub_tokens;
     o->max_closed_clients = (uint32_t)c->max_closed_clients;
     o->ping_interval_ns = (uint64_t)c->ping_interval_ns;
@@ -87,6 +82,8 @@ void conf_apply_limits(const struct conf *c, struct broker_options *o)
     /* Without a value it stays what it was at the start: a share of what is free. */
     if (c->jetstream.max_memory >= 0) o->js_max_memory = c->jetstream.max_memory;
     if (c->jetstream.max_storage >= 0) o->js_max_file = c->jetstream.max_storage;
+    o->websocket.auth_timeout_ns = (uint64_t)c->websocket.authorization.timeout_ns;
+    o->websocket.ping_interval_ns = (uint64_t)c->websocket.ping_interval_ns;
     o->websocket.same_origin = c->websocket.same_origin;
     o->websocket.origins = c->websocket.allowed_origins.at;
     o->websocket.origin_count = c->websocket.allowed_origins.count;
@@ -126,6 +123,7 @@ static void set_accounts(const struct conf *c, struct accounts *accounts)
     }
     for (struct account *at = NULL; (at = accounts_next(accounts, at)) != NULL;)
         at->system = strcmp(at->name, system) == 0;
+    accounts_get(accounts, TEXT("$SYS"))->closed = c->no_system_account;
     /* Where nobody named accounts, the one that there is has JetStream; else those that ask for it.
      */
     if (only_builtin && !conf_operator_mode(c)) global->jetstream = c->jetstream.enabled;
@@ -185,6 +183,17 @@ static const struct broker_user *user_named(const struct conf_applied *a, const 
     return NULL;
 }
 
+/* The credentials of routes and of the WebSocket port. */
+static void apply_other_logins(const struct conf *c, struct conf_applied *a, struct broker_options *o)
+{
+    o->websocket.no_auth_user = user_named(a, c->websocket.no_auth_user);
+    o->websocket.user = c->websocket.authorization.user;
+    o->websocket.password = c->websocket.authorization.password;
+    o->websocket.token = c->websocket.authorization.token;
+    o->route_permissions = c->cluster.permissions;
+    if (a->route_auth != NULL) route_auth_set(a->route_auth, &c->cluster.auth);
+}
+
 void conf_apply_users(const struct conf *c, struct conf_applied *a, struct broker_options *o)
 {
     const struct conf_auth *auth = &c->authorization;
@@ -216,7 +225,9 @@ void conf_apply_users(const struct conf *c, struct conf_applied *a, struct broke
     o->token = auth->token;
     o->no_auth_account = NULL;
     o->no_auth_user = user_named(a, anonymous);
-    o->websocket.no_auth_user = user_named(a, c->websocket.no_auth_user);
+    o->password_beside_tls = auth->user != NULL && auth->password != NULL;
+    o->default_jwt = c->default_sentinel;
+    apply_other_logins(c, a, o);
     o->operator_mode = conf_operator_mode(c);
     o->auth_required = a->user_count != 0 || auth->token != NULL || o->operator_mode;
 }
@@ -286,6 +297,7 @@ static void apply_jetstream(const struct conf *c,
     o->broker.js_max_ack_pending = js->limits.max_ack_pending;
     o->broker.js_max_request_batch = js->limits.max_request_batch;
     o->broker.js_duplicate_window_ns = js->limits.duplicate_window_ns;
+    o->broker.js_default_max_consumers = js->limits.default_max_consumers;
     o->broker.js_max_memory = memory_share(); /* unless said otherwise: conf_apply_limits */
     o->scrub_rate = js->scrub_rate;
     o->budget_bytes = memory_budget(js);
@@ -295,7 +307,8 @@ static void apply_jetstream(const struct conf *c,
 
 /* ---- cluster ---- */
 
-static void apply_cluster(const struct conf *c, struct conf_applied *a, struct node_options *o)
+static void
+apply_cluster(const struct conf *c, struct env *env, struct conf_applied *a, struct node_options *o)
 {
     const struct conf_cluster *k = &c->cluster;
     o->clustered = k->listen.port != 0;
@@ -306,16 +319,17 @@ static void apply_cluster(const struct conf *c, struct conf_applied *a, struct n
     o->cluster_host = k->listen.host == NULL ? c->listen.host : k->listen.host;
     o->cluster_port = port_or_any(k->listen.port);
     o->cluster_advertise = k->listen.advertise;
-    o->cluster_user = k->authorization.user;
-    o->cluster_password = k->authorization.password;
+    o->cluster_user = k->auth.user;
+    o->cluster_password = k->auth.password;
+    if (o->clustered) {
+        a->route_auth = route_auth_new(env, &k->auth);
+        o->broker.route_gate = route_auth_gate(a->route_auth);
+    }
     a->routes = check_alloc(k->route_count * sizeof *a->routes);
     for (size_t i = 0; i < k->route_count; i++) {
         const struct conf_route *from = &k->routes[i];
         snprintf(a->routes[i].host, sizeof a->routes[i].host, "%s", from->host);
         a->routes[i].port = (int)from->port;
-        if (o->cluster_user != NULL || from->user == NULL) continue;
-        o->cluster_user = from->user;
-        o->cluster_password = from->password;
     }
     o->routes = o->broker.routes = a->routes;
     o->broker.route_count = k->route_count;
@@ -344,11 +358,9 @@ static char *ws_headers(const struct conf_node *map)
     if (map == NULL || map->kind != CONF_MAP) return NULL;
     writer_init(&w, 128);
     for (const struct conf_node *m = map->first; m != NULL; m = m->next) {
-        char line[1024];
-        int bytes = snprintf(line, sizeof line, "%s: %s\r\n", m->key, m->text);
-        bool fits =
-            bytes > 0 && (size_t)bytes < sizeof line && strcspn(line, "\r\n") + 2 == (size_t)bytes;
-        if (fits) writer_put(&w, line, (size_t)bytes);
+        const char *const parts[] = {m->key, ": ", m->text, "\r\n"};
+        for (size_t i = 0; i < ARRAY_COUNT(parts); i++)
+            writer_put(&w, parts[i], strlen(parts[i]));
     }
     writer_u8(&w, 0);
     char *lines = check_strdup((const char *)w.base);
@@ -370,12 +382,11 @@ static struct broker_port stranger(const struct conf *c, const struct conf_liste
 static void apply_others(const struct conf *c, struct conf_applied *a, struct broker_options *o)
 {
     const struct conf_websocket *w = &c->websocket;
-    a->ws_headers = ws_headers(w->headers);
+    a->ws_headers = w->listen.port == 0 ? NULL : ws_headers(w->headers);
     o->websocket = (struct broker_websocket){
         .host = listen_host(c, &w->listen),
         .advertise = w->listen.advertise,
         .port = port_or_any(w->listen.port),
-        .no_auth_user = o->websocket.no_auth_user,
         .handshake_timeout_ns = (uint64_t)w->handshake_timeout_ns,
         .headers = a->ws_headers,
         .user_cookie = w->user_cookie,
@@ -424,9 +435,9 @@ int conf_apply(struct conf *c, struct env *env, struct conf_applied *a, struct n
     b->https_port = port_or_any(c->https.port);
     if (strcmp(c->http_base_path, "/") != 0) b->http_base_path = c->http_base_path;
     apply_jetstream(c, env, a, o);
-    conf_apply_users(c, a, b);
-    apply_cluster(c, a, o);
+    apply_cluster(c, env, a, o);
     apply_others(c, a, b);
+    conf_apply_users(c, a, b);
     conf_apply_limits(c, b);
     conf_apply_metadata(c, a, b);
     int rc = conf_apply_tls(c, env, a, b);
@@ -443,6 +454,7 @@ void conf_apply_free(struct conf_applied *a)
     free(a->metadata);
     if (a->accounts != NULL) accounts_free(a->accounts);
     conf_tls_free(&a->tls);
+    route_auth_free(a->route_auth);
     *a = (struct conf_applied){0};
 }
 
@@ -455,7 +467,7 @@ void conf_apply_logger(const struct conf *c, bool json, struct logger_options *o
         .time = c->logtime,
         .time_utc = c->logtime_utc,
         .json = json,
-        .bytes_max = (uint64_t)c->log_bytes_max,
-        .files_max = (unsigned)c->log_files_max,
+        .bytes_max = c->log_bytes_max < 0 ? 0 : (uint64_t)c->log_bytes_max,
+        .files_max = c->log_files_max < 0 ? 0 : (unsigned)c->log_files_max,
     };
 }

@@ -15,6 +15,7 @@ struct conf_applied {
     struct arena links; /* of accounts: exports and imports */
     struct cluster_route *routes;
     struct conf_tls_set tls;
+    struct route_auth *route_auth; /* NULL: not in a cluster */
     char *ws_headers; /* NULL: none */
     char *metadata;   /* NULL: none */
     char store_dir[4096];

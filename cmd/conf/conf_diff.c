@@ -96,7 +96,6 @@ static void tell(struct diff *d, const char *path, bool later)
 struct diff_section {
     const char *section, *path; /* as its keys name it; from the top */
     size_t offset;
-    bool later; /* whatever its keys say */
 };
 
 static const char *path_of(struct diff *d, const struct diff_section *s, const struct conf_key *k)
@@ -104,6 +103,12 @@ static const char *path_of(struct diff *d, const struct diff_section *s, const s
     char name[64];
     conf_keys_name(k, name, sizeof name);
     return arena_print(&d->now->arena, "%s%s%s", s->path, s->path[0] == 0 ? "" : ".", name);
+}
+
+/* A reload may turn a single node into a cluster member: the process then restarts itself. */
+static bool joins_cluster(const struct diff *d)
+{
+    return d->was->cluster.listen.port == 0 && d->now->cluster.listen.port != 0;
 }
 
 /* A secret must not be told; only texts of the authorization sections are secrets. */
@@ -115,8 +120,10 @@ static void differs(struct diff *d,
 {
     char old[256], new[256];
     const char *path = path_of(d, s, k);
+    bool of_member = strncmp(path, "cluster.", 8) == 0 || strcmp(path, "server_name") == 0;
+    if (of_member && joins_cluster(d)) return;
     if (k->effect == CONF_LIVE || k->effect == CONF_LATER) {
-        tell(d, path, s->later || k->effect == CONF_LATER);
+        tell(d, path, k->effect == CONF_LATER);
         return;
     }
     value_text(k, a, old, sizeof old);
@@ -143,7 +150,6 @@ static void diff_fields(struct diff *d)
                 struct diff_section *inner = &todo[count++];
                 inner->section = k->note;
                 inner->offset = offset;
-                inner->later = k->effect == CONF_LATER;
                 inner->path = path_of(d, &todo[at], k);
             } else if (!fields_equal(k, a, b)) {
                 differs(d, k, &todo[at], a, b);
@@ -157,12 +163,12 @@ static void diff_lists(struct diff *d)
 {
     static const struct {
         const char *section, *key;
-        bool later;
     } rows[] = {
-        {NULL, "accounts", false},
-        {"authorization", "users", false},
-        {"authorization", "default_permissions", false},
-        {"cluster", "routes", true},
+        {NULL, "accounts"},
+        {"authorization", "users"},
+        {"authorization", "default_permissions"},
+        {"cluster", "routes"},
+        {"cluster", "permissions"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         const struct conf_node *a = d->was->tree.root, *b = d->now->tree.root;
@@ -174,7 +180,7 @@ static void diff_lists(struct diff *d)
         char path[128];
         snprintf(path, sizeof path, "%s%s%s", rows[i].section == NULL ? "" : rows[i].section,
                  rows[i].section == NULL ? "" : ".", rows[i].key);
-        tell(d, path, rows[i].later);
+        tell(d, path, false);
     }
 }
 
@@ -186,7 +192,7 @@ int conf_diff(const struct conf *was,
     struct diff d = {.was = was, .now = now, .loader = {.conf = now}};
     d.loader.last = &d.loader.todo;
     diff_fields(&d); /* first whether it may be done at all */
-    if (was->cluster.tls.given != now->cluster.tls.given)
+    if (was->cluster.tls.given != now->cluster.tls.given && !joins_cluster(&d))
         conf_value_error(
             &d.loader, NULL, "config reload not supported for cluster.tls: old=%s, new=%s",
             was->cluster.tls.given ? "on" : "off", now->cluster.tls.given ? "on" : "off");

@@ -1,5 +1,9 @@
-/* conf_keys.c - the table. Keys of nats-server that are not here are unknown to us too: the loader
- * refuses them by name. */
+/* conf_keys.c - the table of config keys. Each key is enforced (KEY, SECTION, CUSTOM, PARSED, PART),
+ * has no effect and is named in the log (ACCEPTED, UNSERVED), or is refused (REFUSED, and any key
+ * that has no row). A key that restricts access must never be ACCEPTED.
+ *
+ * Write one row a line: tests/integration/config_keys_test.py reads them, demands a test for each,
+ * and generates deploy/docs/config-keys.md. */
 #include "cmd/conf/conf_keys.h"
 
 #include <stdio.h>
@@ -27,6 +31,13 @@
     {                                                                                              \
         section, names, CONF_T_NONE, 0, NULL, 0, 0, CONF_LIVE, NULL, NULL                          \
     }
+/* A member of a map that is read by the parser of the enclosing key. */
+#define PART(section, names) UNSERVED(section, names)
+/* A value of a plain type that has further spellings. */
+#define PARSED(section, names, type, offset, parse, effect)                                        \
+    {                                                                                              \
+        section, names, CONF_T_##type, offset, NULL, 0, 0, CONF_##effect, NULL, parse              \
+    }
 #define KEY(section, names, type, offset, initial, min, max, effect)                               \
     {                                                                                              \
         section, names, CONF_T_##type, offset, initial, min, max, CONF_##effect, NULL, NULL        \
@@ -42,7 +53,7 @@
 
 #define NO_ENCRYPTION                                                                              \
     "the store is not encrypted by the server; remove the key and encrypt the volume"
-#define NO_PROXY "connections from trusted proxies aren't told from others; remove it"
+#define NO_PROXY "trusted proxies are not supported; remove it"
 #define IN_RAFT "every acknowledged write is synced on a majority; there is nothing to tune"
 
 /* clang-format off */
@@ -60,8 +71,8 @@ const struct conf_key conf_keys[] = {
     KEY("", "logtime",                             BOOL,   IN(conf, logtime),                      "true",     0, 0,                            LIVE),
     KEY("", "logtime_utc",                         BOOL,   IN(conf, logtime_utc),                  "false",    0, 0,                            LIVE),
     KEY("", "log_file|logfile",                    TEXT,   IN(conf, log_file),                     NULL,       0, 0,                            LIVE),
-    KEY("", "logfile_size_limit|log_size_limit",   INT,    IN(conf, log_bytes_max),                "0",        0, INT64_MAX,                    LIVE),
-    KEY("", "logfile_max_num|log_max_num",         INT,    IN(conf, log_files_max),                "0",        0, 100000,                       LIVE),
+    KEY("", "logfile_size_limit|log_size_limit",   INT,    IN(conf, log_bytes_max),                "0",        -1, INT64_MAX,                   LIVE),
+    KEY("", "logfile_max_num|log_max_num",         INT,    IN(conf, log_files_max),                "0",        -1, 100000,                      LIVE),
     KEY("", "pid_file|pidfile",                    TEXT,   IN(conf, pid_file),                     NULL,       0, 0,                            LIVE),
     KEY("", "ports_file_dir",                      TEXT,   IN(conf, ports_file_dir),               NULL,       0, 0,                            LIVE),
     KEY("", "http",                                LISTEN, IN(conf, http),                         NULL,       0, 0,                            RESTART),
@@ -91,6 +102,8 @@ const struct conf_key conf_keys[] = {
     KEY("", "trusted|trusted_keys",                TEXTS,  IN(conf, trusted_keys),                 NULL,       0, 0,                            RESTART),
     KEY("", "resolver|account_resolver|accounts_resolver", NODE, IN(conf, resolver),               NULL,       0, 0,                            RESTART),
     KEY("", "resolver_preload",                    NODE,   IN(conf, resolver_preload),             NULL,       0, 0,                            LIVE),
+    KEY("", "resolver_pinned_accounts",            TEXTS,  IN(conf, pinned_accounts),              NULL,       0, 0,                            LIVE),
+    KEY("", "default_sentinel",                    TEXT,   IN(conf, default_sentinel),             NULL,       0, 0,                            LIVE),
     SECTION("", "tls",                             IN(conf, tls),                                  "tls",                                       LIVE),
     SECTION("", "authorization",                   IN(conf, authorization),                        "authorization",                             LIVE),
     SECTION("", "cluster",                         IN(conf, cluster),                              "cluster",                                   RESTART),
@@ -116,11 +129,11 @@ const struct conf_key conf_keys[] = {
     ACCEPTED("", "no_sublist_cache|disable_sublist_cache", "the subject cache is bounded"),
     ACCEPTED("", "no_fast_producer_stall",         "a fast producer is slowed by its own socket"),
     ACCEPTED("", "feature_flags",                  "there are none"),
-    ACCEPTED("", "resolver_pinned_accounts",       "accounts come from the file, which may always change them"),
     ACCEPTED("", "resolver_tls",                   "accounts come from the file"),
     ACCEPTED("", "proxies",                        "connections from proxies are treated as any other"),
-    REFUSED("", "default_sentinel",                "a JWT for clients without one is not supported"),
     REFUSED("", "proxy_protocol",                  "the PROXY protocol is not supported"),
+    PART("resolver", "type"),
+    ACCEPTED("resolver", "dir|allow_delete|hard_delete|limit|ttl|interval|timeout", "the MEMORY resolver stores and fetches nothing"),
 
     KEY("jetstream", "enabled|enable",             BOOL,   IN(conf_jetstream, enabled),            "false",    0, 0,                            RESTART),
     KEY("jetstream", "store_dir|storedir|store",   TEXT,   IN(conf_jetstream, store_dir),          NULL,       0, 0,                            RESTART),
@@ -130,6 +143,7 @@ const struct conf_key conf_keys[] = {
     KEY("jetstream", "scrub_rate",                 SIZE,   IN(conf_jetstream, scrub_rate),         "-1",       -1, INT64_MAX,                   RESTART),
     KEY("jetstream", "raft_log_max",               SIZE,   IN(conf_jetstream, raft_log_max),       "0",        0, INT64_MAX,                    RESTART),
     KEY("jetstream", "memory_budget",              SIZE,   IN(conf_jetstream, memory_budget),      NULL,       MIB(16), INT64_MAX,              RESTART),
+    KEY("jetstream", "voter_wait",                 NS,     IN(conf_jetstream, voter_wait_ns),      "15s",      0, S(3600),                      RESTART),
     KEY("jetstream", "domain",                     TEXT,   IN(conf_jetstream, domain),             NULL,       0, 0,                            RESTART),
     KEY("jetstream", "strict",                     BOOL,   IN(conf_jetstream, strict),             "true",     0, 0,                            RESTART),
     SECTION("jetstream", "limits",                 IN(conf_jetstream, limits),                     "jetstream.limits",                          RESTART),
@@ -151,6 +165,7 @@ const struct conf_key conf_keys[] = {
     ACCEPTED("jetstream.limits", "max_ha_assets",  "every voter holds every stream and consumer"),
     KEY("jetstream.limits", "max_request_batch",   INT,    IN(conf_js_limits, max_request_batch),  "0",        -1, INT32_MAX,                   RESTART),
     KEY("jetstream.limits", "duplicate_window",    NS,     IN(conf_js_limits, duplicate_window_ns), "0",       0, YEAR,                         RESTART),
+    KEY("jetstream.limits", "default_max_consumers", INT,    IN(conf_js_limits, default_max_consumers), "0",        -1, INT32_MAX,                   RESTART),
     ACCEPTED("jetstream.limits", "batch",          "batches are bounded by memory"),
 
     KEY("cluster", "name",                         TEXT,   IN(conf_cluster, name),                 NULL,       0, 0,                            RESTART),
@@ -159,25 +174,27 @@ const struct conf_key conf_keys[] = {
     KEY("cluster", "port",                         INT,    IN(conf_cluster, listen.port),          NULL,       -1, UINT16_MAX,                  RESTART),
     KEY("cluster", "advertise|cluster_advertise",  TEXT,   IN(conf_cluster, listen.advertise),     NULL,       0, 0,                            LATER),
     KEY("cluster", "no_advertise",                 BOOL,   IN(conf_cluster, listen.no_advertise),  "false",    0, 0,                            LIVE),
-    KEY("cluster", "connect_retries",              INT,    IN(conf_cluster, connect_retries),      "0",        0, INT32_MAX,                    LIVE),
+    ACCEPTED("cluster", "connect_retries",         "nodes dial each other until they succeed"),
     ACCEPTED("cluster", "connect_backoff",         "nodes dial each other at a steady pace"),
-    SECTION("cluster", "authorization",            IN(conf_cluster, authorization),                "authorization",                             LATER),
-    SECTION("cluster", "tls",                      IN(conf_cluster, tls),                          "tls",                                       RESTART),
-    CUSTOM("cluster", "routes",                    0,                                              conf_parse_routes,                           LATER),
+    SECTION("cluster", "authorization",            IN(conf_cluster, authorization),                "cluster.authorization",                     LIVE),
+    SECTION("cluster", "tls",                      IN(conf_cluster, tls),                          "cluster.tls",                               RESTART),
+    CUSTOM("cluster", "routes",                    0,                                              conf_parse_routes,                           LIVE),
     ACCEPTED("cluster", "pool_size",               "two connections join each pair of nodes"),
     ACCEPTED("cluster", "accounts",                "accounts have no routes of their own"),
     ACCEPTED("cluster", "compression",             "links are not compressed"),
-    ACCEPTED("cluster", "ping_interval|ping_max|write_deadline|write_timeout", "links watch themselves"),
-    REFUSED("cluster", "permissions",              "subjects can't be held back from cluster links; remove it"),
+    ACCEPTED("cluster", "ping_interval|ping_max|write_deadline|write_timeout", "links ping every second and close after three silent ones"),
+    CUSTOM("cluster", "permissions",               IN(conf_cluster, permissions),                  conf_parse_permissions,                      LIVE),
 
-    KEY("authorization", "user|username",          TEXT,   IN(conf_auth, user),                    NULL,       0, 0,                            LIVE),
-    KEY("authorization", "password|pass",          TEXT,   IN(conf_auth, password),                NULL,       0, 0,                            LIVE),
-    KEY("authorization", "token",                  TEXT,   IN(conf_auth, token),                   NULL,       0, 0,                            LIVE),
-    KEY("authorization", "timeout",                NS,     IN(conf_auth, timeout_ns),              "2s",       1000000, S(3600),                LIVE),
+    KEY("authorization|cluster.authorization|websocket.authorization", "user|username", TEXT,   IN(conf_auth, user),                    NULL,       0, 0,                            LIVE),
+    KEY("authorization|cluster.authorization|websocket.authorization", "password|pass", TEXT,   IN(conf_auth, password),                NULL,       0, 0,                            LIVE),
+    KEY("authorization|websocket.authorization", "token", TEXT,   IN(conf_auth, token),                   NULL,       0, 0,                            LIVE),
+    KEY("authorization|cluster.authorization|websocket.authorization", "timeout", NS,     IN(conf_auth, timeout_ns),              NULL,       0, S(3600),                      LIVE),
     CUSTOM("authorization", "users",               IN(conf_auth, users),                           conf_parse_users,                            LIVE),
-    CUSTOM("authorization", "default_permissions|default_permission|permissions", IN(conf_auth, default_permissions), conf_parse_permissions,   LIVE),
-    REFUSED("authorization", "proxy_required",     NO_PROXY),
-    REFUSED("authorization", "auth_callout|auth_hook", "authorization by callout is not supported"),
+    CUSTOM("authorization|cluster.authorization", "default_permissions|default_permission|permissions", IN(conf_auth, default_permissions), conf_parse_permissions,   LIVE),
+    REFUSED("authorization|cluster.authorization", "proxy_required",     NO_PROXY),
+    REFUSED("authorization|cluster.authorization", "auth_callout|auth_hook", "authorization by callout is not supported"),
+    REFUSED("cluster.authorization", "users",      "cluster authorization does not allow multiple users"),
+    REFUSED("cluster.authorization", "token",      "cluster authorization does not support tokens"),
 
     KEY("user", "user|username",                   TEXT,   IN(conf_user, name),                    NULL,       0, 0,                            LIVE),
     KEY("user", "password|pass",                   TEXT,   IN(conf_user, password),                NULL,       0, 0,                            LIVE),
@@ -185,9 +202,16 @@ const struct conf_key conf_keys[] = {
     CUSTOM("user", "permissions|permission|authorization", IN(conf_user, permissions),             conf_parse_permissions,                      LIVE),
     KEY("user", "allowed_connection_types|connection_types|clients", TEXTS, IN(conf_user, connection_types), NULL, 0, 0,                         LIVE),
     REFUSED("user", "proxy_required",              NO_PROXY),
+    PART("permissions", "publish|pub|import"),
+    PART("permissions", "subscribe|sub|export"),
+    PART("permissions", "allow_responses|publish_allow_responses"),
+    PART("permissions.publish|permissions.subscribe", "allow"),
+    PART("permissions.publish|permissions.subscribe", "deny"),
+    PART("permissions.allow_responses", "max|max_msgs|max_messages|max_responses"),
+    PART("permissions.allow_responses", "expires|expiration|ttl"),
 
     CUSTOM("account", "users",                     IN(conf_account, users),                        conf_parse_users,                            LIVE),
-    KEY("account", "nkey",                         TEXT,   IN(conf_account, nkey),                 NULL,       0, 0,                            LIVE),
+    ACCEPTED("account", "nkey",                    "accounts of the config are known by their names"),
     CUSTOM("account", "default_permissions|default_permission", IN(conf_account, default_permissions), conf_parse_permissions,                  LIVE),
     CUSTOM("account", "jetstream",                 IN(conf_account, jetstream),                    conf_parse_account_js,                       LIVE),
     SECTION("account", "limits",                   IN(conf_account, limits),                       "account.limits",                            LIVE),
@@ -225,38 +249,50 @@ const struct conf_key conf_keys[] = {
     KEY("import", "allow_trace",                   BOOL,   IN(conf_import, allow_trace),           "false",    0, 0,                            LIVE),
     KEY("import.from", "account",                  TEXT,   IN(conf_import, account),               NULL,       0, 0,                            LIVE),
     KEY("import.from", "subject",                  TEXT,   IN(conf_import, subject),               NULL,       0, 0,                            LIVE),
+    PART("export.latency", "subject|dest"),
+    PART("account.msg_trace", "dest|subject"),
+    PART("export.latency|account.msg_trace", "sampling"),
+    PART("mapping", "destination|dest|subject"),
+    PART("mapping", "weight"),
+    PART("mapping", "cluster"),
 
-    KEY("tls", "cert_file",                        TEXT,   IN(conf_tls, cert_file),                NULL,       0, 0,                            LIVE),
-    KEY("tls", "key_file",                         TEXT,   IN(conf_tls, key_file),                 NULL,       0, 0,                            LIVE),
-    KEY("tls", "ca_file",                          TEXT,   IN(conf_tls, ca_file),                  NULL,       0, 0,                            LIVE),
-    KEY("tls", "verify",                           BOOL,   IN(conf_tls, verify),                   "false",    0, 0,                            LIVE),
-    KEY("tls", "verify_and_map",                   BOOL,   IN(conf_tls, verify_and_map),           "false",    0, 0,                            LIVE),
-    KEY("tls", "insecure",                         BOOL,   IN(conf_tls, insecure),                 "false",    0, 0,                            LIVE),
-    KEY("tls", "cipher_suites",                    TEXTS,  IN(conf_tls, cipher_suites),            NULL,       0, 0,                            LIVE),
-    KEY("tls", "curve_preferences",                TEXTS,  IN(conf_tls, curve_preferences),        NULL,       0, 0,                            LIVE),
-    KEY("tls", "min_version",                      TEXT,   IN(conf_tls, min_version),              NULL,       0, 0,                            LIVE),
-    KEY("tls", "timeout",                          NS,     IN(conf_tls, timeout_ns),               "2s",       1000, S(3600),                LIVE),
-    KEY("tls", "pinned_certs",                     TEXTS,  IN(conf_tls, pinned_certs),             NULL,       0, 0,                            LIVE),
-    KEY("tls", "connection_rate_limit",            INT,    IN(conf_tls, connection_rate_limit),    "0",        0, INT32_MAX,                    LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "cert_file", TEXT,   IN(conf_tls, cert_file),                NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "key_file", TEXT,   IN(conf_tls, key_file),                 NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "ca_file", TEXT,   IN(conf_tls, ca_file),                  NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "certs|certificates", NODE,   IN(conf_tls, certs),                    NULL,       0, 0,                            LIVE),
+    PARSED("tls|cluster.tls|websocket.tls", "verify", BOOL, IN(conf_tls, verify), conf_parse_verify, LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "verify_and_map", BOOL,   IN(conf_tls, verify_and_map),           "false",    0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "pinned_certs", TEXTS,  IN(conf_tls, pinned_certs),             NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "cipher_suites", TEXTS,  IN(conf_tls, cipher_suites),            NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "allow_insecure_cipher_suites", BOOL,   IN(conf_tls, allow_insecure_suites),    "false",    0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "curve_preferences", TEXTS,  IN(conf_tls, curve_preferences),        NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "min_version", TEXT,   IN(conf_tls, min_version),              NULL,       0, 0,                            LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "timeout", NS,     IN(conf_tls, timeout_ns),               "2s",       1000, S(3600),                   LIVE),
+    KEY("tls|cluster.tls|websocket.tls", "connection_rate_limit", INT,    IN(conf_tls, connection_rate_limit),    "0",        -1, INT32_MAX,                   LIVE),
     CUSTOM("tls", "handshake_first|first|immediate", 0,                                            conf_parse_handshake_first,                  LIVE),
-    KEY("tls", "certs|certificates",                           NODE,   IN(conf_tls, certs),                    NULL,       0, 0,                            LIVE),
-    ACCEPTED("tls", "allow_insecure_cipher_suites", "the TLS library decides which ciphers are safe"),
-    ACCEPTED("tls", "ocsp_disable_for_mutual",     "certificates are served without a stapled answer"),
-    REFUSED("tls", "ocsp_peer",                    "a peer's certificate isn't checked by OCSP; remove it"),
-    REFUSED("tls", "verify_cert_and_check_known_urls", "a peer's certificate isn't matched to URLs; use verify"),
+    KEY("cluster.tls", "insecure",                 BOOL,   IN(conf_tls, insecure),                 "false",    0, 0,                            LIVE),
+    KEY("cluster.tls", "verify_cert_and_check_known_urls", BOOL,   IN(conf_tls, known_urls),               "false",    0, 0,                            LIVE),
+    ACCEPTED("cluster.tls|websocket.tls", "handshake_first|first|immediate", "on this port the TLS handshake always comes first"),
+    ACCEPTED("tls|websocket.tls", "insecure",      "this port dials nobody; `verify` decides about clients"),
+    ACCEPTED("tls|cluster.tls|websocket.tls", "ocsp_disable_for_mutual", "certificates are served without a stapled answer"),
+    REFUSED("tls|websocket.tls", "verify_cert_and_check_known_urls", "not supported in this context; it belongs in cluster.tls"),
+    REFUSED("tls|cluster.tls|websocket.tls", "ocsp_peer", "a peer's certificate isn't checked by OCSP; remove it"),
+    REFUSED("tls|cluster.tls|websocket.tls", "cert_store|cert_match|cert_match_by|cert_match_skip_invalid|ca_certs_match", "the Windows certificate store is not supported; use cert_file"),
+    PART("tls.certs", "cert_file"),
+    PART("tls.certs", "key_file"),
 
     KEY("websocket", "listen",                     LISTEN, IN(conf_websocket, listen),             NULL,       0, 0,                            RESTART),
     KEY("websocket", "host|net",                   TEXT,   IN(conf_websocket, listen.host),        NULL,       0, 0,                            RESTART),
     KEY("websocket", "port",                       INT,    IN(conf_websocket, listen.port),        NULL,       -1, UINT16_MAX,                  RESTART),
     KEY("websocket", "advertise",                  TEXT,   IN(conf_websocket, listen.advertise),   NULL,       0, 0,                            RESTART),
-    SECTION("websocket", "tls",                    IN(conf_websocket, tls),                        "tls",                                       RESTART),
-    REFUSED("websocket", "authorization|authentication", "clients of this port log in as all others do; remove it"),
+    SECTION("websocket", "tls",                    IN(conf_websocket, tls),                        "websocket.tls",                             RESTART),
+    SECTION("websocket", "authorization|authentication", IN(conf_websocket, authorization), "websocket.authorization",                LIVE),
     KEY("websocket", "no_tls",                     BOOL,   IN(conf_websocket, no_tls),             "false",    0, 0,                            RESTART),
     KEY("websocket", "same_origin",                BOOL,   IN(conf_websocket, same_origin),        "false",    0, 0,                            LIVE),
     KEY("websocket", "allowed_origins|allowed_origin|allow_origins|allow_origin|origins|origin", TEXTS, IN(conf_websocket, allowed_origins), NULL, 0, 0, LIVE),
     KEY("websocket", "handshake_timeout",          NS,     IN(conf_websocket, handshake_timeout_ns), "2s",     1000000, S(3600),                RESTART),
-    KEY("websocket", "ping_interval",              NS,     IN(conf_websocket, ping_interval_ns),   "0",        0, YEAR,                         RESTART),
-    KEY("websocket", "compression|compress",       BOOL,   IN(conf_websocket, compression),        "false",    0, 0,                            RESTART),
+    KEY("websocket", "ping_interval",              NS,     IN(conf_websocket, ping_interval_ns),   "0",        0, YEAR,                         LIVE),
+    ACCEPTED("websocket", "compression|compress",  "frames are not compressed"),
     KEY("websocket", "no_auth_user",               TEXT,   IN(conf_websocket, no_auth_user),       NULL,       0, 0,                            LIVE),
     KEY("websocket", "jwt_cookie",                 TEXT,   IN(conf_websocket, jwt_cookie),         NULL,       0, 0,                            RESTART),
     KEY("websocket", "user_cookie",                TEXT,   IN(conf_websocket, user_cookie),        NULL,       0, 0,                            RESTART),

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "broker/core/subject.h"
+#include "cmd/conf/conf_load.h"
 #include "cmd/conf/conf_mappings.h"
 
 static const struct {
@@ -143,6 +144,36 @@ void conf_links_apply(const struct conf *c, struct arena *arena, struct accounts
 
 /* ---- checks ---- */
 
+static void check_no_function(struct conf_loader *l, const char *account, const char *subject)
+{
+    if (subject != NULL && subject_has_account_function(text_of(subject)))
+        conf_value_error(l, NULL, "account %s: \"%s\": {{account-hash()}} is not supported", account,
+                         subject);
+}
+
+/* Warns of keys that are for the other kind: streams or services. */
+static void
+check_kind(struct conf_loader *l, const char *account, const char *subject, const char *unused)
+{
+    if (unused == NULL) return;
+    conf_value_warn(l, NULL, "account %s: %s has no effect on \"%s\"", account, unused, subject);
+}
+
+static const char *export_unused_key(const struct conf_export *e)
+{
+    if (e->service != NULL) return NULL;
+    if (e->response_type != NULL) return "response_type";
+    if (e->response_threshold_ns != 0) return "response_threshold";
+    return e->allow_trace ? "allow_trace" : NULL;
+}
+
+static const char *import_unused_key(const struct conf_import *i)
+{
+    if (i->prefix != NULL && (i->is_service || i->to != NULL)) return "prefix";
+    if (i->is_service) return i->allow_trace ? "allow_trace" : NULL;
+    return i->share ? "share" : NULL;
+}
+
 static void
 check_export(struct conf_loader *l, const struct conf_account *a, const struct conf_export *e)
 {
@@ -152,6 +183,9 @@ check_export(struct conf_loader *l, const struct conf_account *a, const struct c
         conf_value_error(l, NULL, "account %s: an export needs a stream or a service", a->name);
         return;
     }
+    check_no_function(l, a->name, subject);
+    check_kind(l, a->name, subject, export_unused_key(e));
+    conf_load_check_members(l, "export.latency", e->latency);
     if (!subject_valid(text_of(subject)))
         conf_value_error(l, NULL, "account %s: export subject \"%s\" is not valid", a->name,
                          subject);
@@ -177,6 +211,7 @@ static void check_trace(struct conf_loader *l, const struct conf_account *a)
     const char *told = NULL;
     uint32_t percent;
     const char *why = a->msg_trace == NULL ? NULL : sampled_parse(a->msg_trace, &told, &percent);
+    conf_load_check_members(l, "account.msg_trace", a->msg_trace);
     if (why != NULL)
         conf_value_error(l, a->msg_trace, "account %s: msg_trace: %s", a->name, why);
 }
@@ -208,6 +243,11 @@ check_names(struct conf_loader *l, const struct conf_account *a, struct accounts
         else if (accounts_get(accounts, text_of(from->account)) == NULL)
             conf_value_error(l, NULL, "account %s: import of \"%s\": account \"%s\" is not defined",
                              a->name, from->subject, from->account);
+        else
+            check_kind(l, a->name, from->subject, import_unused_key(from));
+        check_no_function(l, a->name, from->subject);
+        check_no_function(l, a->name, from->to);
+        check_no_function(l, a->name, from->prefix);
     }
     for (size_t i = 0; i < a->export_count; i++)
         check_export(l, a, &a->exports[i]);

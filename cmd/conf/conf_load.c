@@ -1,10 +1,10 @@
 /* conf_load.c - see conf_load.h. */
 #include "cmd/conf/conf_load.h"
 
-/* Whoever says that he doesn't want it gets just that. */
+/* Switching off a feature that isn't built is neither an error nor worth a warning. */
 static bool wants_none(const struct conf_node *n)
 {
-    return n->kind == CONF_BOOL && n->number == 0;
+    return (n->kind == CONF_BOOL && n->number == 0) || (n->kind == CONF_STRING && n->text[0] == 0);
 }
 
 static void
@@ -26,7 +26,7 @@ void conf_load_member(struct conf_loader *l,
     } else if (k->effect == CONF_REFUSED) {
         if (!wants_none(n)) conf_value_error(l, n, "%s: %s", n->key, k->note);
     } else {
-        if (k->effect == CONF_ACCEPTED)
+        if (k->effect == CONF_ACCEPTED && !wants_none(n))
             conf_value_warn(l, n, "%s has no effect: %s", n->key, k->note);
         note_origin(l->conf, k, n, (uint8_t *)base + k->offset);
         conf_value_set(l, k, n, (uint8_t *)base + k->offset);
@@ -41,4 +41,16 @@ void conf_load_sections(struct conf_loader *l)
     }
     l->todo = NULL;
     l->last = &l->todo;
+}
+
+void conf_load_check_members(struct conf_loader *l, const char *section, const struct conf_node *map)
+{
+    if (map == NULL || map->kind != CONF_MAP) return;
+    for (const struct conf_node *n = map->first; n != NULL; n = n->next) {
+        const struct conf_key *k = conf_keys_find(section, n->key);
+        if (k == NULL && !n->used)
+            conf_value_warn(l, n, "%s has no effect: it is unknown in %s", n->key, section);
+        if (k != NULL && k->effect == CONF_ACCEPTED)
+            conf_value_warn(l, n, "%s has no effect: %s", n->key, k->note);
+    }
 }

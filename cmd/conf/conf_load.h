@@ -17,3 +17,7 @@ void conf_load_member(struct conf_loader *l,
                       void *base);
 /* All sections that wait, and those that they bring. */
 void conf_load_sections(struct conf_loader *l);
+/* Warns of the members without effect in a map that is kept as parsed. map may be NULL. */
+void conf_load_check_members(struct conf_loader *l,
+                             const char *section,
+                             const struct conf_node *map);

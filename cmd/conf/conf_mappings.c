@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "broker/core/mappings.h"
+#include "broker/core/subject.h"
 
 static void wrong(struct conf_loader *l, const struct conf_node *n, const char *what)
 {
@@ -91,6 +92,9 @@ void conf_mappings_check(struct conf_loader *l,
         struct mappings *m;
         const char *why;
         const char *clusters[] = {NULL, l->conf->cluster.name};
+        if (subject_has_account_function(text_of(rows[i].from)))
+            conf_value_error(l, NULL, "account %s: mapping of \"%s\": %s", account, rows[i].from,
+                             "{{account-hash()}} is not supported");
         for (size_t k = 0; k < ARRAY_COUNT(clusters); k++) {
             int rc = mappings_new(&rows[i], 1, clusters[k], &m, &why);
             mappings_free(m);

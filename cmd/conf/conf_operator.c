@@ -9,7 +9,9 @@
 
 #include "broker/auth/claims.h"
 #include "broker/core/subject.h"
+#include "cmd/conf/conf_load.h"
 #include "cmd/conf/conf_mappings.h"
+#include "cmd/version.h"
 
 bool conf_operator_mode(const struct conf *c)
 {
@@ -35,6 +37,29 @@ static struct text operator_text(struct arena *a, const char *value)
     return jwt_bare((struct text){.at = bytes, .bytes = got});
 }
 
+/* Reads "major.minor.update" as one number that keeps the order. -1: it is malformed. */
+static int64_t version_number(const char *text)
+{
+    int64_t number = 0;
+    for (int part = 0; part < 3; part++) {
+        char *end;
+        long value = strtol(text, &end, 10);
+        if (end == text || value < 0 || value >= 1000000 || *end != (part < 2 ? '.' : 0)) return -1;
+        number = number * 1000000 + value;
+        text = end + 1;
+    }
+    return number;
+}
+
+static void check_version(struct conf_loader *l, const struct claims_operator *o)
+{
+    if (o->server_version == NULL) return;
+    int64_t wanted = version_number(o->server_version);
+    if (wanted >= 0 && wanted <= version_number(VERSION_NATS)) return;
+    conf_value_error(l, NULL, "operator %s: assert_server_version is \"%.20s\", but this is %s",
+                     o->jwt.subject_text.at, o->server_version, VERSION_NATS);
+}
+
 static void open_operator(struct conf_loader *l, const char *value)
 {
     struct conf *c = l->conf;
@@ -48,6 +73,7 @@ static void open_operator(struct conf_loader *l, const char *value)
         size_t bytes = (c->operator_claims_count + 1) * sizeof *c->operator_claims;
         c->operator_claims = check_realloc(c->operator_claims, bytes);
         c->operator_claims[c->operator_claims_count++] = claims;
+        check_version(l, claims);
     }
     arena_free(&a);
 }
@@ -81,6 +107,16 @@ static bool is_trusted(const struct conf *c, const struct jwt *jwt, bool *strict
 
 /* ---- accounts ---- */
 
+/* The system account is always pinned. */
+static bool is_pinned(const struct conf *c, const char *account)
+{
+    if (c->pinned_accounts.at == NULL) return true;
+    for (size_t i = 0; i < c->pinned_accounts.count; i++) {
+        if (strcmp(c->pinned_accounts.at[i], account) == 0) return true;
+    }
+    return c->system_account != NULL && strcmp(c->system_account, account) == 0;
+}
+
 static void open_account(struct conf_loader *l, const struct conf_node *n)
 {
     struct conf *c = l->conf;
@@ -95,6 +131,10 @@ static void open_account(struct conf_loader *l, const struct conf_node *n)
     c->account_claims = check_realloc(c->account_claims, bytes);
     c->account_claims[c->account_claims_count++] = claims;
     conf_mappings_check(l, n->key, claims->mappings, claims->mapping_count);
+    claims->unpinned = !is_pinned(c, n->key);
+    if (claims->latency_by_headers)
+        conf_value_warn(l, n, "account %s: service_latency with sampling by headers has no effect",
+                        n->key);
     if (!text_equal(claims->jwt.subject_text, text_of(n->key)))
         conf_value_error(l, n, "resolver_preload: account %s: the JWT is that of %s", n->key,
                          claims->jwt.subject_text.at);
@@ -106,7 +146,7 @@ static void open_account(struct conf_loader *l, const struct conf_node *n)
 static void open_accounts(struct conf_loader *l)
 {
     const struct conf_node *preload = l->conf->resolver_preload;
-    if (preload == NULL) return;
+    if (preload == NULL || l->conf->resolver == NULL) return;
     if (preload->kind != CONF_MAP) {
         conf_value_error(l, preload, "resolver_preload: expected a map");
         return;
@@ -123,18 +163,99 @@ static void open_accounts(struct conf_loader *l)
 
 static void check_resolver(struct conf_loader *l)
 {
-    const struct conf_node *r = l->conf->resolver;
-    if (r == NULL) {
-        if (conf_operator_mode(l->conf))
+    const struct conf *c = l->conf;
+    if (c->resolver == NULL) {
+        if (c->operators.count != 0)
             conf_value_error(l, NULL, "operators require an account resolver to be configured");
+        else if (c->trusted_keys.count != 0)
+            conf_value_warn(l, NULL,
+                            "trusted_keys without a resolver: no account is known, so no client "
+                            "can log in; set resolver and resolver_preload");
         return;
     }
-    bool memory = r->kind == CONF_STRING &&
-                  (strcasecmp(r->text, "MEMORY") == 0 || strcasecmp(r->text, "MEM") == 0);
-    if (!memory)
-        conf_value_error(l, r, "resolver: only MEMORY with resolver_preload is supported");
-    else if (!conf_operator_mode(l->conf))
-        conf_value_warn(l, r, "resolver has no effect: there is no operator");
+    const struct conf_node *type = c->resolver;
+    if (type->kind == CONF_MAP) type = conf_tree_get(type, "type");
+    bool memory = type != NULL && type->kind == CONF_STRING &&
+                  (strcasecmp(type->text, "MEMORY") == 0 || strcasecmp(type->text, "MEM") == 0);
+    if (memory)
+        conf_load_check_members(l, "resolver", c->resolver);
+    else
+        conf_value_error(l, c->resolver, "resolver: only MEMORY with resolver_preload is supported");
+}
+
+static void check_without_operator(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    if (c->resolver != NULL)
+        conf_value_warn(l, c->resolver, "resolver has no effect: there is no operator");
+    if (c->resolver_preload != NULL)
+        conf_value_warn(l, NULL, "resolver_preload has no effect: there is no operator");
+    if (c->pinned_accounts.at != NULL)
+        conf_value_warn(l, NULL, "resolver_pinned_accounts has no effect: there is no operator");
+    if (c->default_sentinel != NULL)
+        conf_value_error(l, NULL, "default sentinel requires operators and accounts");
+}
+
+static void check_pinned(struct conf_loader *l)
+{
+    const struct conf_texts *keys = &l->conf->pinned_accounts;
+    struct nkey key;
+    for (size_t i = 0; i < keys->count; i++) {
+        if (!nkey_decode(text_of(keys->at[i]), &key) || key.kind != 'A')
+            conf_value_error(l, NULL,
+                             "pinned account key \"%.60s\" is not a valid public account nkey",
+                             keys->at[i]);
+    }
+}
+
+/* A user without rights of its own may get bearer_token from its signing key's scope. */
+static void check_sentinel(struct conf_loader *l)
+{
+    struct claims_user *user;
+    const char *why = NULL;
+    if (l->conf->default_sentinel == NULL) return;
+    if (claims_user_open(text_of(l->conf->default_sentinel), &user, &why) != 0) {
+        conf_value_error(l, NULL, "default sentinel JWT not valid: %s", why);
+        return;
+    }
+    if (!user->bearer && (user->given || user->issuer_account.bytes == 0))
+        conf_value_error(l, NULL, "default sentinel must be a bearer token");
+    claims_user_free(user);
+}
+
+static void report_claim(void *ctx, const char *line, bool label)
+{
+    if (label)
+        conf_value_note(ctx, line);
+    else
+        conf_value_warn(ctx, NULL, "%s", line);
+}
+
+static void report_activations(struct conf_loader *l,
+                               const struct claims_account *a,
+                               struct claims_unused *reported)
+{
+    for (size_t i = 0; i < a->import_count; i++) {
+        struct claims_activation *token;
+        const char *why;
+        if (a->imports[i].token == NULL) continue;
+        if (claims_activation_open(text_of(a->imports[i].token), &token, &why) != 0) continue;
+        claims_table_report(&token->jwt, reported, report_claim, l);
+        claims_activation_free(token);
+    }
+}
+
+/* Names each claim without effect once. */
+static void report_claims(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    struct claims_unused reported = {0};
+    for (size_t i = 0; i < c->operator_claims_count; i++)
+        claims_table_report(&c->operator_claims[i]->jwt, &reported, report_claim, l);
+    for (size_t i = 0; i < c->account_claims_count; i++) {
+        claims_table_report(&c->account_claims[i]->jwt, &reported, report_claim, l);
+        report_activations(l, c->account_claims[i], &reported);
+    }
 }
 
 static void check_alone(struct conf_loader *l)
@@ -156,26 +277,37 @@ static void check_alone(struct conf_loader *l)
     }
 }
 
-/* The operator's own JWT may name the system account. */
-static void take_system_account(struct conf *c)
+/* An operator's JWT may name the system account; then the config may not name another one. */
+static void take_system_account(struct conf_loader *l)
 {
-    for (size_t i = 0; i < c->operator_claims_count && c->system_account == NULL; i++) {
+    struct conf *c = l->conf;
+    bool named = false, same = false;
+    for (size_t i = 0; i < c->operator_claims_count; i++) {
         const char *name = c->operator_claims[i]->system_account;
-        if (name != NULL) c->system_account = arena_string(&c->arena, text_of(name));
+        if (name == NULL) continue;
+        if (c->system_account == NULL) c->system_account = arena_string(&c->arena, text_of(name));
+        named = true;
+        same = same || strcmp(name, c->system_account) == 0;
     }
+    if (named && !same)
+        conf_value_error(l, NULL, "system_account in config and operator JWT must be identical");
 }
 
 void conf_operator_check(struct conf_loader *l)
 {
     struct conf *c = l->conf;
     check_resolver(l);
+    if (!conf_operator_mode(c)) check_without_operator(l);
     if (!conf_operator_mode(c) || c->errors != 0) return;
     check_alone(l);
     check_trusted(l);
+    check_pinned(l);
+    check_sentinel(l);
     for (size_t i = 0; i < c->operators.count; i++)
         open_operator(l, c->operators.at[i]);
-    take_system_account(c);
+    take_system_account(l);
     if (c->errors == 0) open_accounts(l);
+    if (c->errors == 0) report_claims(l);
 }
 
 void conf_operator_free(struct conf *c)
@@ -226,24 +358,27 @@ static int64_t now_s(void)
     return t.tv_sec;
 }
 
-/* Does the exporter's word permit this import? Asked at start and at each reload. */
-static bool activated(const struct claims_import *i,
-                      const struct account *importer,
-                      const struct claims_account *exporter,
-                      const char *subject)
+/* Checks the import's activation, and notes when it was issued and when it ends. */
+static void activate(const struct claims_import *i,
+                     const struct account *importer,
+                     struct account_import *to)
 {
+    const struct claims_account *exporter = to->from->claims;
     struct claims_activation *token;
     const char *why;
-    if (i->token == NULL || exporter == NULL) return false;
-    if (claims_activation_open(text_of(i->token), &token, &why) != 0) return false;
+    if (i->token == NULL || exporter == NULL) return;
+    if (claims_activation_open(text_of(i->token), &token, &why) != 0) return;
     const struct jwt *j = &token->jwt;
     bool by = text_equal(j->issuer_text, exporter->jwt.subject_text) ||
               claims_key_find(exporter->keys, exporter->key_count, &j->issuer) != NULL;
-    bool good = by && claims_valid_at(j, now_s()) && token->service == i->service &&
-                text_equal(j->subject_text, text_of(importer->name)) &&
-                subject_subset(text_of(subject), text_of(token->subject));
+    bool of = token->issuer_account.bytes == 0 ||
+              text_equal(token->issuer_account, exporter->jwt.subject_text);
+    to->permitted = by && of && claims_valid_at(j, now_s()) && token->service == i->service &&
+                    text_equal(j->subject_text, text_of(importer->name)) &&
+                    subject_subset(text_of(to->subject), text_of(token->subject));
+    to->issued_s = j->issued_s;
+    to->permitted_until_s = j->expires_s;
     claims_activation_free(token);
-    return good;
 }
 
 /* Both names of a subject, as the older and the newer form have them (see jwt.Import). */
@@ -272,22 +407,27 @@ void conf_operator_links(const struct conf *c, struct arena *arena, struct accou
         to->links.export_count = from->export_count;
         to->links.mappings = from->mappings;
         to->links.mapping_count = from->mapping_count;
+        to->links.trace_dest = from->trace_dest;
+        to->links.trace_percent = from->trace_percent;
         to->links.imports =
             arena_alloc(arena, (from->import_count + 1) * sizeof *to->links.imports);
         for (size_t k = 0; k < from->import_count; k++) {
             const struct claims_import *import = &from->imports[k];
             struct account *exporter = accounts_get(accounts, text_of(import->account));
             const char *subject, *local;
-            if (exporter == NULL) continue;
+            if (exporter == NULL || exporter->claims == NULL) continue;
             import_subjects(import, arena, &subject, &local);
-            to->links.imports[to->links.import_count++] = (struct account_import){
+            struct account_import *out = &to->links.imports[to->links.import_count++];
+            *out = (struct account_import){
                 .service = import->service,
                 .from = exporter,
                 .subject = subject,
                 .local = local,
                 .share = import->share,
-                .permitted = activated(import, to, exporter->claims, subject),
+                .allow_trace = import->allow_trace,
+                .until_s = exports_sooner(from->jwt.expires_s, exporter->claims->jwt.expires_s),
             };
+            activate(import, to, out);
         }
     }
 }

@@ -10,6 +10,7 @@
 #include "store/base/units.h"
 
 #define ROUTE_PORT 6222
+#define HOST_BYTES_MAX 253 /* Of a DNS name. */
 #define FIRST_WAIT_NS ((int64_t)(50 * NS_PER_MS)) /* handshake_first: auto */
 
 static bool expect(struct conf_loader *l, const struct conf_node *n, enum conf_kind kind)
@@ -66,7 +67,7 @@ static void parse_direction(struct conf_loader *l,
         else if (strcasecmp(m->key, "deny") == 0)
             parse_subjects(l, m, p, deny);
         else
-            conf_value_unknown(l, "permissions", m);
+            conf_value_unknown(l, "permissions.publish", m);
     }
 }
 
@@ -85,7 +86,7 @@ static void parse_responses(struct conf_loader *l, const struct conf_node *n, st
             else if (is_named(m, "expires", "expiration") || is_named(m, "ttl", "ttl"))
                 conf_value_ns(l, m, &expires_ns);
             else
-                conf_value_unknown(l, "permissions", m);
+                conf_value_unknown(l, "permissions.allow_responses", m);
         }
     }
     if (p->responses_max == 0) p->responses_max = 1;
@@ -237,6 +238,8 @@ void conf_parse_imports(struct conf_loader *l, const struct conf_node *n, void *
 void conf_parse_import_from(struct conf_loader *l, const struct conf_node *n, void *to)
 {
     struct conf_import *i = to;
+    if (i->has_source) conf_value_error(l, n, "an import is of a stream or of a service, not both");
+    i->has_source = true;
     i->is_service = strcasecmp(n->key, "service") == 0;
     conf_value_section(l, n, "import.from", i);
 }
@@ -284,7 +287,9 @@ static bool parse_url(struct arena *a, struct text text, struct conf_route *out)
     int64_t port = out->port;
     bool has_port = strrchr(at, ':') != NULL && at[strlen(at) - 1] != ']';
     if (!has_port && out->port != 0 && at[0] != 0) {
-        out->host = at;
+        bool bracketed = at[0] == '[' && at[strlen(at) - 1] == ']';
+        if (bracketed) at[strlen(at) - 1] = 0;
+        out->host = at + bracketed;
         return true;
     }
     if (!conf_value_host_port(a, at, &host, &port)) return false;
@@ -313,9 +318,14 @@ void conf_parse_cluster_listen(struct conf_loader *l, const struct conf_node *n,
 static void
 add_route(struct conf_loader *l, const struct conf_node *n, struct text url, struct conf_cluster *c)
 {
-    struct conf_route route = {.port = ROUTE_PORT};
-    if (!parse_url(&l->conf->arena, url, &route) || route.host == NULL || route.port <= 0) {
-        conf_value_error(l, n, "error parsing route url [\"%.*s\"]", (int)url.bytes, url.at);
+    /* As in Go, a URL without a host (nats://:6222) leads to this machine. */
+    struct conf_route route = {.host = "127.0.0.1", .port = ROUTE_PORT};
+    if (!parse_url(&l->conf->arena, url, &route) || route.port <= 0 ||
+        strlen(route.host) > HOST_BYTES_MAX) {
+        const char *sign = memrchr(url.at, '@', url.bytes); /* The password is not shown. */
+        const char *shown = sign == NULL ? url.at : sign + 1;
+        conf_value_error(l, n, "error parsing route url [\"%.*s\"]",
+                         (int)(url.at + url.bytes - shown), shown);
         return;
     }
     struct conf_route *grown =
@@ -350,9 +360,18 @@ void conf_parse_handshake_first(struct conf_loader *l, const struct conf_node *n
     struct conf_tls *tls = to;
     bool named = n->kind == CONF_STRING;
     tls->first_wait_ns = 0;
-    if (named && strcasecmp(n->text, "auto") == 0)
+    if (named && (strcasecmp(n->text, "auto") == 0 || strcasecmp(n->text, "auto_fallback") == 0))
         tls->first_wait_ns = FIRST_WAIT_NS;
     else if (!named || !conf_value_duration(n->text, &tls->first_wait_ns))
         conf_value_bool(l, n, &tls->handshake_first);
     if (tls->first_wait_ns != 0) tls->handshake_first = true;
+}
+
+/* A boolean, or "optional". */
+void conf_parse_verify(struct conf_loader *l, const struct conf_node *n, void *to)
+{
+    struct conf_tls *tls = CONTAINER_OF((bool *)to, struct conf_tls, verify);
+    tls->verify = false;
+    tls->verify_optional = n->kind == CONF_STRING && strcasecmp(n->text, "optional") == 0;
+    if (!tls->verify_optional) conf_value_bool(l, n, &tls->verify);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cluster/net/sock_tls.h"
 #include "store/base/err.h"
 
 struct tls_use {
@@ -75,12 +76,14 @@ static void tls_options(struct conf *c, const struct tls_use *use, struct tls_co
         .verify = t->verify && !use->unverified,
         .verify_and_map = t->verify_and_map && !use->unverified,
         .dials = use->dials,
+        .verify_optional = t->verify_optional && !use->unverified,
+        .allow_insecure_suites = t->allow_insecure_suites,
         .insecure = t->insecure,
         .min_version = t->min_version,
         .cipher_suites = texts_of(&t->cipher_suites),
         .curve_preferences = texts_of(&t->curve_preferences),
         .timeout_ns = (uint64_t)t->timeout_ns,
-        .rate_max = (uint64_t)t->connection_rate_limit,
+        .rate_max = t->connection_rate_limit < 0 ? 0 : (uint64_t)t->connection_rate_limit,
         .handshake_first = t->handshake_first,
         .first_wait_ns = (uint64_t)t->first_wait_ns,
     };
@@ -95,6 +98,68 @@ static int tls_error(struct conf *c, const struct tls_use *use, const char *erro
              c->file == NULL ? "" : ": ", top ? "" : use->name, top ? "" : ".", error);
     c->errors++;
     return E_INVAL;
+}
+
+static void check_pairs(struct conf_loader *l, const char *block, const struct conf_tls *t)
+{
+    if (t->certs == NULL && t->cert_file == NULL) {
+        conf_value_error(l, NULL,
+                         "%s: error parsing X509 certificate/key pair: missing 'cert_file'", block);
+    } else if (t->certs == NULL && t->key_file == NULL) {
+        conf_value_error(l, NULL, "%s: missing 'key_file' in TLS configuration", block);
+    }
+    if (t->certs == NULL) return;
+    if (t->certs->kind != CONF_ARRAY || t->cert_file != NULL) {
+        conf_value_error(l, t->certs, "%s: 'certs' is a list, and replaces 'cert_file'", block);
+        return;
+    }
+    for (const struct conf_node *pair = t->certs->first; pair != NULL; pair = pair->next) {
+        for (const struct conf_node *m = pair->first; m != NULL; m = m->next) {
+            if (m->key != NULL && conf_keys_find("tls.certs", m->key) == NULL)
+                conf_value_unknown(l, "tls.certs", m);
+        }
+    }
+}
+
+/* `at` is set for a list that was given, even if it is empty. */
+static void check_list(struct conf_loader *l, const char *key, const struct conf_texts *list)
+{
+    if (list->at != NULL && list->count == 0)
+        conf_value_error(l, NULL, "error parsing tls config, '%s' cannot be empty", key);
+    for (size_t i = 0; list->at != NULL && i < list->count; i++) {
+        if (tls_conf_lacks(list->at[i]))
+            conf_value_warn(l, NULL, "%s: %s has no effect: it is not supported", key, list->at[i]);
+    }
+}
+
+static void finish_block(struct conf_loader *l, const char *block, const struct conf_tls *t)
+{
+    if (!t->given) return;
+    check_pairs(l, block, t);
+    check_list(l, "cipher_suites", &t->cipher_suites);
+    check_list(l, "curve_preferences", &t->curve_preferences);
+    if (t->verify_optional && (t->verify_and_map || t->known_urls))
+        conf_value_error(l, NULL,
+                         "%s: cannot combine 'verify: optional' with options requiring client "
+                         "certificates",
+                         block);
+}
+
+void conf_tls_finish(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    const struct conf_tls *t = &c->tls;
+    finish_block(l, "tls", t);
+    finish_block(l, "cluster", &c->cluster.tls);
+    if (c->websocket.listen.port != 0) finish_block(l, "websocket", &c->websocket.tls);
+    if (c->cluster.tls.verify_optional)
+        conf_value_warn(l, NULL, "cluster.tls.verify has no effect: nodes are always verified");
+    if (c->https.port == 0) return;
+    if (!t->given)
+        conf_value_warn(l, NULL, "the server will not start: TLS cert and key required for HTTPS");
+    if (t->verify || t->verify_and_map || t->pinned_certs.count != 0 || t->connection_rate_limit > 0)
+        conf_value_note(l, "The https monitoring port ignores verify, verify_and_map, pinned_certs "
+                           "and connection_rate_limit, as in nats-server");
 }
 
 int conf_tls_check(struct conf *c)
@@ -117,6 +182,11 @@ int conf_tls_load(struct conf *c, struct env *env, struct conf_tls_set *set)
     struct tls_use uses[TLS_USES];
     int rc = conf_tls_check(c); /* all or none */
     if (rc != 0) return rc;
+    if (c->https.port != 0 && !c->tls.given) {
+        snprintf(c->error, sizeof c->error, "TLS cert and key required for HTTPS");
+        c->errors++;
+        return E_INVAL;
+    }
     tls_uses(c, set, uses);
     for (const struct tls_use *use = uses; use < ARRAY_END(uses); use++) {
         char error[512];
@@ -128,6 +198,7 @@ int conf_tls_load(struct conf *c, struct env *env, struct conf_tls_set *set)
                    : tls_conf_reload(*use->to, &o, error, sizeof error);
         if (rc != 0) return tls_error(c, use, error);
         tls_conf_watch(*use->to);
+        sock_tls_recheck(*use->to);
     }
     return 0;
 }

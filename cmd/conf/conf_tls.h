@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cluster/net/tls_conf.h"
-#include "cmd/conf/conf.h"
+#include "cmd/conf/conf_value.h"
 
 /* NULL: that listener has no TLS. Once there is one it stays until conf_tls_free, whatever a reload
  * says: connections point to it. */
@@ -11,8 +11,11 @@ struct conf_tls_set {
     struct tls_conf *client, *monitor, *cluster, *websocket;
 };
 
+/* Checks what the keys of each tls block must agree on, without reading files. */
+void conf_tls_finish(struct conf_loader *l);
 /* Can all that the configuration names be loaded? E_INVAL with c->error. */
 NODISCARD int conf_tls_check(struct conf *c);
-/* Loads, or loads anew. E_INVAL with c->error: nothing was exchanged. */
+/* Loads, or reloads and closes the connections that are no longer allowed.
+ * E_INVAL with c->error: nothing was exchanged. */
 NODISCARD int conf_tls_load(struct conf *c, struct env *env, struct conf_tls_set *set);
 void conf_tls_free(struct conf_tls_set *set);

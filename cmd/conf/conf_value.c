@@ -12,7 +12,8 @@
 #include "cmd/conf/conf_load.h"
 #include "store/base/units.h"
 
-#define ERRORS_MAX 20 /* shown; the rest would only be noise */
+#define ERRORS_MAX 20     /* shown; the rest would only be noise */
+#define WARNINGS_MAX 1000 /* More than a config has that sets every key without effect. */
 
 static const char *const kind_texts[] = {
     [CONF_MAP] = "a map",    [CONF_ARRAY] = "an array", [CONF_STRING] = "a string",
@@ -62,13 +63,18 @@ void conf_value_warn(struct conf_loader *l, const struct conf_node *n, const cha
 {
     char place[512], text[512];
     va_list args;
-    if (l->conf->warnings.count >= ERRORS_MAX) return;
+    if (l->conf->warnings.count >= WARNINGS_MAX) return;
     place_text(n, place, sizeof place);
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     texts_add(&l->conf->arena, &l->conf->warnings,
               arena_print(&l->conf->arena, "%s%s", place, text));
+}
+
+void conf_value_note(struct conf_loader *l, const char *text)
+{
+    texts_add(&l->conf->arena, &l->conf->notes, arena_string(&l->conf->arena, text_of(text)));
 }
 
 void conf_value_unknown(struct conf_loader *l, const char *section, const struct conf_node *n)
@@ -287,7 +293,7 @@ void conf_value_set(struct conf_loader *l,
                     const struct conf_node *n,
                     void *to)
 {
-    switch (k->type) {
+    switch (k->parse != NULL ? CONF_T_CUSTOM : k->type) {
     case CONF_T_BOOL:
         conf_value_bool(l, n, to);
         break;

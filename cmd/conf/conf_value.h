@@ -17,6 +17,8 @@ void conf_value_error(struct conf_loader *l, const struct conf_node *n, const ch
     PRINTF_LIKE(3, 4);
 void conf_value_warn(struct conf_loader *l, const struct conf_node *n, const char *fmt, ...)
     PRINTF_LIKE(3, 4);
+/* Adds a line that is logged as information. */
+void conf_value_note(struct conf_loader *l, const char *text);
 /* `unknown field "x"`, unless the key is a variable's definition. */
 void conf_value_unknown(struct conf_loader *l, const char *section, const struct conf_node *n);
 /* The node is a map whose keys are those of a section; base is the section's struct. */

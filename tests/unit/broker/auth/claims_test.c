@@ -176,9 +176,9 @@ static void what_cannot_be_honoured_is_refused_with_its_reason(void **state)
         {'A', 'U', NATS("user", ",\"src\":[\"10.0.0.0/33\"]"), "malformed network"},
         {'A', 'U', NATS("user", ",\"times\":[{\"start\":\"8:00\",\"end\":\"9:00\"}]"), "times"},
         {'A', 'U',
-         NATS("user", ",\"times_location\":\"Europe/Berlin\","
+         NATS("user", ",\"times_location\":\"Europe/Nowhere\","
                       "\"times\":[{\"start\":\"08:00:00\",\"end\":\"09:00:00\"}]"),
-         "another place"},
+         "times_location"},
         {'A', 'U', NATS("user", ",\"allowed_connection_types\":[\"FAX\"]"), "connection type"},
         {'A', 'U', NATS("user", ",\"proxy_required\":true"), "proxy"},
     };
@@ -278,12 +278,12 @@ static void answers_are_allowed_for_a_while_unless_said_otherwise(void **state)
 static void revocations_concern_what_was_issued_before(void **state)
 {
     (void)state;
-    struct claims_revoked rows[] = {{TEXT("UA"), 100}, {TEXT("*"), 50}};
-    const struct claims_account a = {.revoked = rows, .revoked_count = 2};
-    assert_true(claims_revoked(&a, TEXT("UA"), 100));
-    assert_false(claims_revoked(&a, TEXT("UA"), 101));
-    assert_true(claims_revoked(&a, TEXT("UB"), 50));
-    assert_false(claims_revoked(&a, TEXT("UB"), 51));
+    struct revocation rows[] = {{TEXT("UA"), 100}, {TEXT("*"), 50}};
+    const struct revocations a = {.at = rows, .count = 2};
+    assert_true(exports_revoked(&a, TEXT("UA"), 100));
+    assert_false(exports_revoked(&a, TEXT("UA"), 101));
+    assert_true(exports_revoked(&a, TEXT("UB"), 50));
+    assert_false(exports_revoked(&a, TEXT("UB"), 51));
 }
 
 static void a_token_has_a_beginning_and_an_end(void **state)

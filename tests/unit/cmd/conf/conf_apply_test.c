@@ -22,7 +22,12 @@ static int fake_space(struct env *e, const char *path, uint64_t *total, uint64_t
     *free_bytes = 1000;
     return strcmp(path, "/data") == 0 ? 0 : -1; /* /data/sub is not there yet */
 }
-static const struct env_ops fake_ops = {.disk_space = fake_space};
+static uint64_t fake_random(struct env *e)
+{
+    (void)e;
+    return 1;
+}
+static const struct env_ops fake_ops = {.disk_space = fake_space, .random = fake_random};
 static struct env fake = {.ops = &fake_ops};
 
 static void apply(const char *text)

@@ -54,14 +54,14 @@ static void an_empty_config_has_the_servers_defaults(void **state)
     assert_int_equal(conf.ping_interval_ns, 120 * NS_PER_S);
     assert_int_equal(conf.ping_max, 2);
     assert_int_equal(conf.write_deadline_ns, 10 * NS_PER_S);
-    assert_int_equal(conf.authorization.timeout_ns, 2 * NS_PER_S);
+    assert_int_equal(conf.authorization.timeout_ns, 0); /* The default depends on TLS. */
     assert_int_equal(conf.lame_duck_duration_ns, 120 * NS_PER_S);
     assert_int_equal(conf.lame_duck_grace_ns, 10 * NS_PER_S);
     assert_true(conf.logtime);
     assert_false(conf.jetstream.enabled);
     assert_int_equal(conf.jetstream.max_memory, -1);
     assert_null(conf.server_name);
-    assert_int_equal(conf.warnings.count, 0);
+    assert_int_equal(conf.warnings.count, 1); /* It says that the config is empty. */
 }
 
 static void core_keys_arrive_under_all_their_names(void **state)
@@ -251,7 +251,7 @@ static void zero_is_not_given_where_it_makes_no_sense(void **state)
     assert_int_equal(conf.max_pending, 64 << 20);
     assert_int_equal(conf.max_payload, 1 << 20);
     assert_int_equal(conf.write_deadline_ns, 10 * NS_PER_S);
-    assert_int_equal(conf.authorization.timeout_ns, 2 * NS_PER_S);
+    assert_int_equal(conf.authorization.timeout_ns, 0); /* The default depends on TLS. */
 }
 
 static void accounts_may_be_domains_and_have_definitions_beside_them(void **state)
@@ -305,10 +305,10 @@ static const struct bad_case {
     {"operator: x\nresolver: MEMORY", "operator \"x\": it can't be read"},
     {"operator: x\nresolver: URL(http://y)",
      "f:2:1: resolver: only MEMORY with resolver_preload is supported"},
-    {"websocket { port: 80, no_tls: true, authorization { user: a, password: a } }",
-     "f:1:37: authorization: clients of this port log in as all others do; remove it"},
+    {"websocket { port: 80, no_tls: true, authorization { password: a } }",
+     "websocket.authorization has a password without a user"},
     {"authorization { users: [{user: a, proxy_required: true}] }",
-     "f:1:35: proxy_required: connections from trusted proxies aren't told from others; remove it"},
+     "f:1:35: proxy_required: trusted proxies are not supported; remove it"},
     {"accounts { $G { users: [] } }", "f:1:12: \"$G\" is a Reserved Account"},
     {"authorization { users: [{nkey: UABC}] }",
      "f:1:25: not a valid public nkey for a user: \"UABC\""},
@@ -469,20 +469,18 @@ static void what_waits_for_the_next_start_is_said(void **state)
 {
     (void)state;
     struct conf now;
-    expect_load("cluster { name: x, port: 6222, routes: [nats://a:1], authorization { password: p } }");
+    expect_load("cluster { name: x, port: 6222, routes: [nats://a:1], advertise: 'a:1' }");
     conf_init(&now);
     changes[0] = 0;
     struct text text = TEXT("cluster { name: x, port: 6222, routes: [nats://b:1], "
-                            "authorization { password: q } }");
+                            "advertise: 'b:1' }");
     assert_int_equal(conf_read_text(&now, "g", text), 0);
     assert_int_equal(conf_finish(&now), 0);
     assert_int_equal(conf_diff(&conf, &now, note_change, NULL), 0);
-    assert_string_equal(changes, "");
-    assert_int_equal(now.warnings.count, 2);
-    assert_string_equal(now.warnings.at[0], "cluster.authorization.password has changed: that takes "
-                                            "effect at the next start");
-    assert_string_equal(now.warnings.at[1],
-                        "cluster.routes has changed: that takes effect at the next start");
+    assert_string_equal(changes, "cluster.routes ");
+    assert_int_equal(now.warnings.count, 1);
+    assert_string_equal(now.warnings.at[0],
+                        "cluster.advertise has changed: that takes effect at the next start");
     conf_free(&now);
 }
 
@@ -498,7 +496,12 @@ static void each_key_is_found_by_its_own_row(void **state)
             assert_true(bytes > 0 && bytes < sizeof name);
             memcpy(name, at, bytes);
             name[bytes] = 0;
-            if (conf_keys_find(conf_keys[i].section, name) != &conf_keys[i]) fail_msg("%s", name);
+            for (const char *in = conf_keys[i].section; in != NULL; in = strchr(in, '|')) {
+                char section[64];
+                in += *in == '|';
+                snprintf(section, sizeof section, "%.*s", (int)strcspn(in, "|"), in);
+                if (conf_keys_find(section, name) != &conf_keys[i]) fail_msg("%s", name);
+            }
             if (at[bytes] == 0) break;
             at += bytes + 1;
         }

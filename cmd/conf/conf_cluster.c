@@ -1,0 +1,120 @@
+/* conf_cluster.c - see conf_cluster.h. */
+#include "cmd/conf/conf_cluster.h"
+
+#include <string.h>
+
+#include "broker/auth/permissions.h"
+
+static void problem(struct conf_loader *l, const char *text)
+{
+    conf_value_error(l, NULL, "%s", text);
+}
+
+static bool has_space(const char *text)
+{
+    return text != NULL && strpbrk(text, " \t\r\n") != NULL;
+}
+
+static void check_names(struct conf_loader *l)
+{
+    const struct conf *c = l->conf;
+    const struct conf_cluster *k = &c->cluster;
+    if (has_space(c->server_name)) problem(l, "server name cannot contain spaces");
+    if (has_space(k->name)) problem(l, "cluster name cannot contain spaces");
+    if (k->listen.port == 0 || !c->jetstream.enabled) return;
+    if (c->server_name == NULL) problem(l, "jetstream cluster requires `server_name` to be set");
+    if (k->name == NULL) problem(l, "jetstream cluster requires `cluster.name` to be set");
+}
+
+static void check_port(struct conf_loader *l)
+{
+    const struct conf_cluster *k = &l->conf->cluster;
+    if (k->listen.port != 0) return;
+    if (k->route_count != 0) {
+        problem(l, "solicited routes require cluster capabilities, e.g. --cluster");
+    } else if (k->authorization.given || k->tls.given || k->permissions != NULL) {
+        conf_value_warn(l, NULL, "cluster has no effect: it has no port to listen on");
+    }
+}
+
+/* `permissions` inside `authorization` is the older spelling; the newer one wins. */
+static void finish_permissions(struct conf_loader *l)
+{
+    struct conf_cluster *k = &l->conf->cluster;
+    if (k->permissions == NULL) {
+        k->permissions = k->authorization.default_permissions;
+    } else if (k->authorization.default_permissions != NULL) {
+        conf_value_warn(
+            l, NULL, "cluster.authorization.permissions has no effect: cluster.permissions is set");
+    }
+    if (k->permissions == NULL) return;
+    if (k->permissions->responses) {
+        problem(l, "cluster permissions do not support dynamic responses");
+    }
+    if (l->conf->jetstream.enabled) {
+        problem(l, "cluster permissions are not supported with JetStream, because every node holds "
+                   "every stream; remove them, and restrict users or accounts");
+    }
+}
+
+static void check_length(struct conf_loader *l, const char *credential)
+{
+    if (credential == NULL || strlen(credential) <= HANDSHAKE_NAME_BYTES) return;
+    conf_value_error(l, NULL, "a cluster user or password may have at most %d bytes",
+                     HANDSHAKE_NAME_BYTES);
+}
+
+static void finish_credentials(struct conf_loader *l)
+{
+    struct conf_cluster *k = &l->conf->cluster;
+    struct route_url *urls = arena_alloc(&l->conf->arena, (k->route_count + 1) * sizeof *urls);
+    k->auth = (struct route_auth_options){.user = k->authorization.user,
+                                          .password = k->authorization.password,
+                                          .urls = urls,
+                                          .url_count = k->route_count,
+                                          .map = k->tls.verify_and_map,
+                                          .known_urls = k->tls.known_urls,
+                                          .timeout_ns = (uint64_t)k->authorization.timeout_ns,
+                                          .permissions = k->permissions};
+    for (size_t i = 0; i < k->route_count; i++) {
+        const struct conf_route *r = &k->routes[i];
+        urls[i] = (struct route_url){r->host, r->port, r->user, r->password};
+        check_length(l, r->user);
+        check_length(l, r->password);
+        /* Without `authorization`, the node demands the credentials that it presents itself. */
+        if (k->auth.user != NULL || r->user == NULL) continue;
+        k->auth.user = r->user;
+        k->auth.password = r->password;
+    }
+    check_length(l, k->authorization.user);
+    check_length(l, k->authorization.password);
+}
+
+static void check_credentials(struct conf_loader *l)
+{
+    const struct route_auth_options *auth = &l->conf->cluster.auth;
+    if (auth->map && auth->user == NULL && !auth->known_urls) {
+        problem(l, "cluster.tls.verify_and_map needs cluster.authorization.user: the name that the "
+                   "certificates of the other nodes have");
+    }
+    if (auth->known_urls && auth->url_count == 0 && !auth->map) {
+        conf_value_warn(l, NULL,
+                        "cluster.tls.verify_cert_and_check_known_urls refuses every node, because "
+                        "there are no routes");
+    }
+    if (route_auth_hash_is_password(auth)) {
+        conf_value_warn(l, NULL,
+                        "the cluster password is a bcrypt hash, but no route has the password in "
+                        "its URL: the hash itself admits a node. Write the routes as "
+                        "nats://user:password@host:port");
+    }
+}
+
+void conf_cluster_finish(struct conf_loader *l)
+{
+    check_names(l);
+    finish_permissions(l);
+    check_port(l);
+    finish_credentials(l);
+    check_credentials(l);
+}
