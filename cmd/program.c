@@ -242,15 +242,6 @@ static int check_log(struct conf *c)
     return E_IO;
 }
 
-/* Tells whether the new config makes a cluster member of a single node with the same store. */
-static bool adds_cluster(const struct conf *was, const struct conf *now)
-{
-    return was->cluster.listen.port == 0 && now->cluster.listen.port != 0 &&
-           same_path(was->store_dir, now->store_dir) &&
-           same_path(was->jetstream.store_dir, now->jetstream.store_dir) &&
-           was->jetstream.enabled == now->jetstream.enabled;
-}
-
 static void on_restart_due(struct env_timer *t)
 {
     struct program *p = CONTAINER_OF(t, struct program, grace);
@@ -277,12 +268,12 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     struct broker_options *b = node_broker_options(p->node);
     if (rc == 0) rc = conf_tls_check(now); /* before it is said what changes */
     if (rc == 0) rc = check_log(now);
-    if (rc == 0 && adds_cluster(p->conf, now)) {
+    if (rc == 0) rc = conf_diff(p->conf, now, log_changed, p);
+    if (rc == 0 && p->conf->cluster.listen.port == 0 && now->cluster.listen.port != 0) {
         settings_free(now);
         restart_soon(p);
         return 0;
     }
-    if (rc == 0) rc = conf_diff(p->conf, now, log_changed, p);
     if (rc == 0) rc = conf_apply_tls(now, p->env, &p->applied, b);
     if (rc != 0) {
         snprintf(why, why_bytes, "%s", now->error);
