@@ -52,6 +52,8 @@ static void print_warnings(const struct flags *f, const struct conf *c)
 {
     for (size_t i = 0; i < c->warnings.count; i++)
         fprintf(stderr, "%s: warning: %s\n", f->program, c->warnings.at[i]);
+    for (size_t i = 0; i < c->notes.count; i++)
+        fprintf(stderr, "%s: note: %s\n", f->program, c->notes.at[i]);
 }
 
 int settings_test(const struct flags *f, struct ocis *ocis)

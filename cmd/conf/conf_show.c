@@ -254,7 +254,9 @@ static void show_key(struct show *s, const struct section *in, const struct conf
     if (strcmp(path, "cluster.routes") == 0) {
         show_routes(s, place_of(s, n, NULL));
     } else if (has_field(k) && k->type != CONF_T_TEXTS) {
-        const char *text = field_text(s, k, field);
+        /* A row with its own parser takes words that its field cannot show: `verify: optional`. */
+        bool word = k->parse != NULL && n != NULL && n->kind == CONF_STRING;
+        const char *text = word ? n->text : field_text(s, k, field);
         if (text == NULL && field == &s->conf->jetstream.store_dir && s->conf->store_dir == NULL)
             text = "${TMPDIR:-/tmp}/nats";
         if (text == NULL) return;

@@ -64,7 +64,8 @@ def test_config_shows_each_value_with_its_origin_and_no_secret(env):
         'server_tags: ["two\\nlines"]\n'
         "cluster { listen: 'nats://r:hush3@127.0.0.1:6222', routes: ['nats://r:hush4@a:1,nats://hush5@b:2'] }\n"
         "leafnodes { remotes: [{url: 'nats://u:hush6@c'}] }\n"
-        "ping_interval: 1m\n",
+        "ping_interval: 1m\n"
+        "tls { cert_file: c, key_file: k, verify: optional }\n",
     )
     done = run(env, "config", "-c", "a.conf", "-p", "4444", PW="hush2")
     lines = {re.sub(" +# ", " # ", line) for line in done.stdout.splitlines()}
@@ -73,6 +74,7 @@ def test_config_shows_each_value_with_its_origin_and_no_secret(env):
         'host: "127.0.0.1" # a.conf:1',
         "port: 4444 # -p",
         "max_payload: 1048576 # default",
+        "tls.verify: optional # a.conf:7",
         "ping_interval: 60s # a.conf:6",
         'server_tags[0]: "two\\x0alines" # a.conf:3',
         'accounts.A.users[1].user: "b" # users.conf:2',
