@@ -1,5 +1,6 @@
 /* /accountz and /accstatz. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/auth/claims.h"
 #include "broker/monitor/monitor.h"
@@ -140,14 +141,6 @@ int accountz_answer(struct monitor *m, struct monitor_query *q, struct json_out 
     return 200;
 }
 
-static void write_traffic(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
-{
-    json_out_object(j, key);
-    json_out_u64(j, "msgs", msgs);
-    json_out_u64(j, "bytes", bytes);
-    json_out_object_end(j);
-}
-
 /* Which accounts a request is about: those it names that have clients, unless it wants all. */
 static struct account *stats_next(struct monitor *m, struct monitor_query *q, struct account *a)
 {
@@ -164,7 +157,7 @@ bool accountz_has_stats(struct monitor *m, struct monitor_query *q)
     return stats_next(m, q, NULL) != NULL;
 }
 
-static void write_stats(const struct account *a, struct json_out *j)
+void accountz_write_stats(const struct account *a, struct json_out *j)
 {
     json_out_string(j, "acc", a->name);
     json_out_text(j, "name", claims_account_name(a));
@@ -172,8 +165,8 @@ static void write_stats(const struct account *a, struct json_out *j)
     json_out_u64(j, "leafnodes", 0);
     json_out_u64(j, "total_conns", a->conns);
     json_out_u64(j, "num_subscriptions", a->subs);
-    write_traffic(j, "sent", a->out_msgs, a->out_bytes);
-    write_traffic(j, "received", a->in_msgs, a->in_bytes);
+    monitor_traffic(j, "sent", a->out_msgs, a->out_bytes);
+    monitor_traffic(j, "received", a->in_msgs, a->in_bytes);
     json_out_u64(j, "slow_consumers", 0);
 }
 
@@ -181,23 +174,45 @@ int accountz_conns(struct monitor *m, struct monitor_query *q, struct json_out *
 {
     const struct account *a = named(m, q);
     if (a == NULL) return 500;
-    write_stats(a, j);
+    accountz_write_stats(a, j);
     return 200;
+}
+
+struct accstatz {
+    struct answer_rest rest;
+    struct monitor *m;
+    struct monitor_query *query;
+    struct account *last; /* The account written last; NULL: none yet. */
+};
+
+static bool accstatz_step(struct answer_rest *rest, struct json_out *j)
+{
+    struct accstatz *z = CONTAINER_OF(rest, struct accstatz, rest);
+    z->last = stats_next(z->m, z->query, z->last);
+    if (z->last == NULL) {
+        json_out_array_end(j);
+        return false;
+    }
+    json_out_object(j, NULL);
+    accountz_write_stats(z->last, j);
+    json_out_object_end(j);
+    return true;
+}
+
+static void accstatz_free(struct answer_rest *rest)
+{
+    free(CONTAINER_OF(rest, struct accstatz, rest));
 }
 
 int accountz_stats(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    struct account *a = NULL;
     (void)monitor_query_flag(q, "unused");
     if (q->bad) return 400;
     json_out_string(j, "server_id", m->o->server_id);
     monitor_member_now(m, j, "now");
     json_out_array(j, "account_statz");
-    while ((a = stats_next(m, q, a)) != NULL) {
-        json_out_object(j, NULL);
-        write_stats(a, j);
-        json_out_object_end(j);
-    }
-    json_out_array_end(j);
+    struct accstatz *z = check_alloc(sizeof *z);
+    *z = (struct accstatz){.rest = {.step = accstatz_step, .free = accstatz_free}, .m = m, .query = q};
+    q->rest = &z->rest;
     return 200;
 }

@@ -1,10 +1,11 @@
-/* /connz: client connections, open ones or the last that closed. Rows of both kinds are gathered in
- * one form, filtered, sorted, then one page of them is written. */
+/* connz.c - /connz: client connections, open ones or the last that closed. The sort keys of all that
+ * pass the filters are gathered and sorted; then one page of connections is looked up again and
+ * written. A connection that closes in between is left out. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/client/conn.h"
+#include "broker/monitor/conn_walk.h"
 #include "broker/monitor/monitor.h"
 #include "store/base/subject_match.h"
 
@@ -88,15 +89,27 @@ static const struct connz_sort {
 /* clang-format on */
 
 enum connz_subs { SUBS_NONE, SUBS_NAMES, SUBS_DETAIL };
+enum connz_phase { CONNZ_OPEN, CONNZ_FILTER, CONNZ_CLOSED, CONNZ_ROW, CONNZ_SUBS };
+
+struct connz_entry {
+    uint64_t key, cid;
+    size_t closed_index; /* In the listener's ring; SIZE_MAX: the connection is open. */
+};
+
 struct connz {
+    struct answer_rest rest;
     struct monitor *m;
-    struct connz_row *rows;
-    size_t count, max;
     const struct connz_sort *sort;
     enum connz_subs subs;
     bool auth, open, closed;
     uint64_t offset, limit, cid;
     const char *user, *account, *filter_subject;
+    enum connz_phase phase;
+    struct conn_walk walk;
+    size_t closed_next;
+    struct connz_entry *entries;
+    size_t count, max;
+    size_t next, written; /* The next entry of the page, and the rows written so far. */
 };
 
 /* ---- gathering ---- */
@@ -108,125 +121,126 @@ static bool row_wanted(const struct connz *z, const struct connz_row *r)
     return z->account[0] == '\0' || strcmp(r->account, z->account) == 0;
 }
 
-static bool conn_listens(const struct conn *c, const char *subject)
-{
-    LIST_FOREACH (at, &c->subs) {
-        struct conn_sub *s = CONTAINER_OF(at, struct conn_sub, sub.in_conn);
-        if (subject_overlap(s->sub.subject, text_of(subject))) return true;
-    }
-    return false;
-}
-
-static void row_add(struct connz *z, const struct connz_row *r)
+static void gather(struct connz *z, const struct connz_row *r, size_t closed_index)
 {
     if (!row_wanted(z, r)) return;
     if (z->count == z->max) {
         z->max = z->max == 0 ? 64 : z->max * 2;
-        z->rows = check_realloc(z->rows, z->max * sizeof *z->rows);
+        z->entries = check_realloc(z->entries, z->max * sizeof *z->entries);
     }
-    z->rows[z->count++] = *r;
+    uint64_t key = z->sort->key(r);
+    z->entries[z->count++] = (struct connz_entry){
+        .key = z->sort->down ? ~key : key, .cid = r->cid, .closed_index = closed_index};
 }
 
-static void gather_open(struct connz *z)
+static struct connz_row open_row(struct env *env, const struct conn *c)
 {
-    struct mono now = env_mono(z->m->env);
-    int64_t wall_ns = env_wall_ns(z->m->env);
-    LIST_FOREACH (at, &z->m->listener->conns) {
-        const struct conn *c = CONTAINER_OF(at, struct conn, in_listener);
-        if (c->state >= CONN_ENDING) continue;
-        if (z->filter_subject[0] != '\0' && !conn_listens(c, z->filter_subject)) continue;
-        struct connz_row r = {
-            .cid = c->cid,
-            .open = c,
-            .address = c->address,
-            .name = c->name,
-            .lang = c->lang,
-            .version = c->version,
-            .user = c->user,
-            .tls_version = c->tls_version,
-            .tls_cipher = c->tls_cipher,
-            .tls_first = c->tls_first && c->tls_version != NULL,
-            .websocket = c->websocket,
-            .account = c->account != NULL ? c->account->name : "",
-            .start_ns = c->start_wall_ns,
-            .last_ns = wall_ns - (int64_t)(now.ns - c->last.ns),
-            .rtt_ns = c->rtt_ns,
-            .pending = c->out.bytes,
-            .in_msgs = c->in_msgs,
-            .in_bytes = c->in_bytes,
-            .out_msgs = c->out_msgs,
-            .out_bytes = c->out_bytes,
-            .stalls = c->stalls,
-            .subs = c->sub_count,
-        };
-        row_add(z, &r);
-    }
+    return (struct connz_row){
+        .cid = c->cid,
+        .open = c,
+        .address = c->address,
+        .name = c->name,
+        .lang = c->lang,
+        .version = c->version,
+        .user = c->user,
+        .tls_version = c->tls_version,
+        .tls_cipher = c->tls_cipher,
+        .tls_first = c->tls_first && c->tls_version != NULL,
+        .websocket = c->websocket,
+        .account = c->account != NULL ? c->account->name : "",
+        .start_ns = c->start_wall_ns,
+        .last_ns = env_wall_ns(env) - (int64_t)(env_mono(env).ns - c->last.ns),
+        .rtt_ns = c->rtt_ns,
+        .pending = c->out.bytes,
+        .in_msgs = c->in_msgs,
+        .in_bytes = c->in_bytes,
+        .out_msgs = c->out_msgs,
+        .out_bytes = c->out_bytes,
+        .stalls = c->stalls,
+        .subs = c->sub_count,
+    };
 }
 
-static void gather_closed(struct connz *z)
+static struct connz_row closed_row(const struct closed_conn *c)
+{
+    return (struct connz_row){
+        .cid = c->cid,
+        .address = c->address,
+        .name = c->name,
+        .lang = c->lang,
+        .version = c->version,
+        .user = c->user,
+        .tls_version = c->tls_version,
+        .tls_cipher = c->tls_cipher,
+        .websocket = c->websocket,
+        .account = c->account,
+        .start_ns = c->start_ns,
+        .last_ns = c->last_ns,
+        .stop_ns = c->stop_ns,
+        .reason = c->reason,
+        .rtt_ns = c->rtt_ns,
+        .in_msgs = c->in_msgs,
+        .in_bytes = c->in_bytes,
+        .out_msgs = c->out_msgs,
+        .out_bytes = c->out_bytes,
+        .subs = c->subs,
+    };
+}
+
+static void gather_open(struct connz *z, const struct conn *c)
+{
+    struct connz_row r = open_row(z->m->env, c);
+    gather(z, &r, SIZE_MAX);
+}
+
+static enum connz_phase step_open(struct connz *z)
+{
+    const struct conn *c = conn_walk_next(&z->walk);
+    if (c == NULL) return CONNZ_CLOSED;
+    if (z->filter_subject[0] == '\0') {
+        gather_open(z, c);
+        return CONNZ_OPEN;
+    }
+    conn_walk_subs(&z->walk, c);
+    return CONNZ_FILTER;
+}
+
+/* Gathers the current connection if one of its subscriptions overlaps filter_subject. */
+static enum connz_phase step_filter(struct connz *z)
+{
+    const struct conn_sub *s = conn_walk_sub(&z->walk);
+    if (s == NULL) return CONNZ_OPEN;
+    if (!subject_overlap(s->sub.subject, text_of(z->filter_subject))) return CONNZ_FILTER;
+    gather_open(z, s->sub.conn);
+    return CONNZ_OPEN;
+}
+
+static int entry_compare(const void *a, const void *b)
+{
+    const struct connz_entry *x = a, *y = b;
+    if (x->key != y->key) return x->key < y->key ? -1 : 1;
+    return (x->cid > y->cid) - (x->cid < y->cid);
+}
+
+static enum connz_phase step_closed(struct connz *z, struct json_out *j)
 {
     const struct listener *l = z->m->listener;
-    for (size_t i = 0; i < l->closed_count; i++) {
-        const struct closed_conn *c = &l->closed[i];
-        struct connz_row r = {
-            .cid = c->cid,
-            .address = c->address,
-            .name = c->name,
-            .lang = c->lang,
-            .version = c->version,
-            .user = c->user,
-            .tls_version = c->tls_version,
-            .tls_cipher = c->tls_cipher,
-            .websocket = c->websocket,
-            .account = c->account,
-            .start_ns = c->start_ns,
-            .last_ns = c->last_ns,
-            .stop_ns = c->stop_ns,
-            .reason = c->reason,
-            .rtt_ns = c->rtt_ns,
-            .in_msgs = c->in_msgs,
-            .in_bytes = c->in_bytes,
-            .out_msgs = c->out_msgs,
-            .out_bytes = c->out_bytes,
-            .subs = c->subs,
-        };
-        row_add(z, &r);
+    if (z->closed && z->closed_next < l->closed_count) {
+        struct connz_row r = closed_row(&l->closed[z->closed_next]);
+        gather(z, &r, z->closed_next++);
+        return CONNZ_CLOSED;
     }
-}
-
-static int row_compare(const void *a, const void *b, void *ctx)
-{
-    const struct connz_sort *sort = ctx;
-    const struct connz_row *ra = a, *rb = b;
-    uint64_t ka = sort->key(ra), kb = sort->key(rb);
-    if (ka == kb) return ra->cid < rb->cid ? -1 : ra->cid > rb->cid;
-    return (ka < kb) != sort->down ? -1 : 1;
+    if (z->count != 0) qsort(z->entries, z->count, sizeof *z->entries, entry_compare);
+    z->rest.work += z->count * ANSWER_STEP_WORK;
+    z->next = z->offset < z->count ? (size_t)z->offset : z->count;
+    json_out_u64(j, "total", z->count);
+    json_out_u64(j, "offset", z->offset);
+    json_out_u64(j, "limit", z->limit);
+    json_out_array(j, "connections");
+    return CONNZ_ROW;
 }
 
 /* ---- writing ---- */
-
-static void write_subs(const struct connz *z, const struct conn *c, struct json_out *j)
-{
-    bool detail = z->subs == SUBS_DETAIL;
-    json_out_array(j, detail ? "subscriptions_list_detail" : "subscriptions_list");
-    LIST_FOREACH (at, &c->subs) {
-        const struct conn_sub *s = CONTAINER_OF(at, struct conn_sub, sub.in_conn);
-        if (!detail) {
-            json_out_text(j, NULL, s->sub.subject);
-            continue;
-        }
-        json_out_object(j, NULL);
-        json_out_string(j, "account", s->sub.account->name);
-        json_out_text(j, "subject", s->sub.subject);
-        if (s->sub.queue.bytes != 0) json_out_text(j, "qgroup", s->sub.queue);
-        json_out_text(j, "sid", s->sid);
-        json_out_u64(j, "msgs", s->sub.sid_msgs);
-        if (s->sub.max_msgs != 0) json_out_u64(j, "max", s->sub.max_msgs);
-        json_out_u64(j, "cid", c->cid);
-        json_out_object_end(j);
-    }
-    json_out_array_end(j);
-}
 
 /* "host:port" or "[v6]:port" in its two parts. */
 static void write_address(const char *address, struct json_out *j)
@@ -278,7 +292,6 @@ static void write_account(const struct connz *z, const struct connz_row *r, stru
 
 static void write_row(const struct connz *z, const struct connz_row *r, struct json_out *j)
 {
-    json_out_object(j, NULL);
     json_out_u64(j, "cid", r->cid);
     json_out_string(j, "kind", "Client");
     json_out_string(j, "type", r->websocket ? "websocket" : "nats");
@@ -303,8 +316,89 @@ static void write_row(const struct connz *z, const struct connz_row *r, struct j
         write_optional(j, "authorized_user", r->user);
         write_account(z, r, j);
     }
-    if (z->subs != SUBS_NONE && r->open != NULL && r->subs != 0) write_subs(z, r->open, j);
-    json_out_object_end(j);
+}
+
+/* Returns false if the connection has closed, or has left the ring of closed ones. */
+static bool find_row(const struct connz *z, const struct connz_entry *e, struct connz_row *out)
+{
+    const struct listener *l = z->m->listener;
+    if (e->closed_index == SIZE_MAX) {
+        const struct conn *c = map_get_u64(&l->by_cid, e->cid);
+        if (c == NULL || c->state >= CONN_ENDING) return false;
+        *out = open_row(z->m->env, c);
+        return true;
+    }
+    if (e->closed_index >= l->closed_count) return false;
+    *out = closed_row(&l->closed[e->closed_index]);
+    return out->cid == e->cid;
+}
+
+static enum connz_phase step_row(struct connz *z, struct json_out *j)
+{
+    struct connz_row r;
+    if (!find_row(z, &z->entries[z->next++], &r)) return CONNZ_ROW;
+    z->written++;
+    json_out_object(j, NULL);
+    write_row(z, &r, j);
+    if (z->subs == SUBS_NONE || r.open == NULL || r.subs == 0) {
+        json_out_object_end(j);
+        return CONNZ_ROW;
+    }
+    json_out_array(j, z->subs == SUBS_DETAIL ? "subscriptions_list_detail" : "subscriptions_list");
+    conn_walk_subs(&z->walk, r.open);
+    return CONNZ_SUBS;
+}
+
+static enum connz_phase step_subs(struct connz *z, struct json_out *j)
+{
+    const struct conn_sub *s = conn_walk_sub(&z->walk);
+    if (s == NULL) {
+        json_out_array_end(j);
+        json_out_object_end(j);
+        return CONNZ_ROW;
+    }
+    if (z->subs == SUBS_DETAIL) {
+        subsz_write_sub(s, j);
+    } else {
+        json_out_text(j, NULL, s->sub.subject);
+    }
+    return CONNZ_SUBS;
+}
+
+static bool connz_step(struct answer_rest *rest, struct json_out *j)
+{
+    struct connz *z = CONTAINER_OF(rest, struct connz, rest);
+    switch (z->phase) {
+    case CONNZ_OPEN:
+        z->phase = step_open(z);
+        break;
+    case CONNZ_FILTER:
+        z->phase = step_filter(z);
+        break;
+    case CONNZ_CLOSED:
+        z->phase = step_closed(z, j);
+        break;
+    case CONNZ_ROW:
+        if (z->next == z->count || z->written == z->limit) {
+            json_out_array_end(j);
+            json_out_u64(j, "num_connections", z->written);
+            return false;
+        }
+        z->phase = step_row(z, j);
+        break;
+    case CONNZ_SUBS:
+        z->phase = step_subs(z, j);
+        break;
+    }
+    return true;
+}
+
+static void connz_free(struct answer_rest *rest)
+{
+    struct connz *z = CONTAINER_OF(rest, struct connz, rest);
+    conn_walk_close(&z->walk);
+    free(z->entries);
+    free(z);
 }
 
 /* ---- the request ---- */
@@ -371,26 +465,15 @@ static int read_query(struct connz *z, struct monitor_query *q)
 
 int connz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    struct connz z = {.m = m};
-    int status = read_query(&z, q);
+    struct connz request = {.rest = {.step = connz_step, .free = connz_free}, .m = m};
+    int status = read_query(&request, q);
     if (status != 0) return status;
-    if (z.open) gather_open(&z);
-    if (z.closed) gather_closed(&z);
-    if (z.count != 0) {
-        qsort_r(z.rows, z.count, sizeof *z.rows, row_compare, (void *)(uintptr_t)z.sort);
-    }
-    size_t from = z.offset < z.count ? (size_t)z.offset : z.count;
-    size_t page = z.limit < z.count - from ? (size_t)z.limit : z.count - from;
+    struct connz *z = check_alloc(sizeof *z);
+    *z = request;
+    z->phase = z->open ? CONNZ_OPEN : CONNZ_CLOSED;
+    conn_walk_init(&z->walk, m->listener, &z->rest.work);
     json_out_string(j, "server_id", m->o->server_id);
     monitor_member_now(m, j, "now");
-    json_out_u64(j, "num_connections", page);
-    json_out_u64(j, "total", z.count);
-    json_out_u64(j, "offset", z.offset);
-    json_out_u64(j, "limit", z.limit);
-    json_out_array(j, "connections");
-    for (size_t i = 0; i < page; i++)
-        write_row(&z, &z.rows[from + i], j);
-    json_out_array_end(j);
-    free(z.rows);
+    q->rest = &z->rest;
     return 200;
 }

@@ -6,30 +6,33 @@
 #include <string.h>
 
 #include "broker/monitor/monitor.h"
+#include "cluster/net/tls_conf.h"
 #include "store/base/limits.h"
-
-#define JSON_TYPE "application/json"
 
 /* clang-format off */
 const struct monitor_row monitor_rows[] = {
-    /* path             answer            text          type                             compact sys */
-    {"/varz",           varz_answer,      NULL,         JSON_TYPE,                       false,  "VARZ"},
-    {"/connz",          connz_answer,     NULL,         JSON_TYPE,                       false,  "CONNZ"},
-    {"/routez",         routez_answer,    NULL,         JSON_TYPE,                       false,  "ROUTEZ"},
-    {"/subsz",          subsz_answer,     NULL,         JSON_TYPE,                       false,  "SUBSZ"},
-    {"/subscriptionsz", subsz_answer,     NULL,         JSON_TYPE,                       false,  NULL},
-    {"/accountz",       accountz_answer,  NULL,         JSON_TYPE,                       false,  "ACCOUNTZ"},
-    {"/accstatz",       accountz_stats,   NULL,         JSON_TYPE,                       false,  NULL},
-    {"/jsz",            jsz_answer,       NULL,         JSON_TYPE,                       false,  "JSZ"},
-    {"/gatewayz",       routez_gateways,  NULL,         JSON_TYPE,                       false,  "GATEWAYZ"},
-    {"/leafz",          routez_leafs,     NULL,         JSON_TYPE,                       false,  "LEAFZ"},
-    {"/raftz",          raftz_answer,     NULL,         JSON_TYPE,                       false,  "RAFTZ"},
-    {"/healthz",        healthz_answer,   NULL,         JSON_TYPE,                       true,   "HEALTHZ"},
-    {"/livez",          healthz_live,     NULL,         JSON_TYPE,                       true,   NULL},
-    {"/readyz",         healthz_ready,    NULL,         JSON_TYPE,                       true,   NULL},
-    {"/startupz",       healthz_startup,  NULL,         JSON_TYPE,                       true,   NULL},
-    {"/metrics",        NULL,             metrics_text, "text/plain; version=0.0.4",     false,  NULL},
-    {"/",               NULL,             page_text,    "text/html; charset=utf-8",      false,  NULL},
+    /* path             answer            format           debug port    sys */
+    {"/varz",           varz_answer,      MONITOR_JSON,    DEBUG_ABSENT, "VARZ"},
+    {"/connz",          connz_answer,     MONITOR_JSON,    DEBUG_ABSENT, "CONNZ"},
+    {"/routez",         routez_answer,    MONITOR_JSON,    DEBUG_ABSENT, "ROUTEZ"},
+    {"/subsz",          subsz_answer,     MONITOR_JSON,    DEBUG_ABSENT, "SUBSZ"},
+    {"/subscriptionsz", subsz_answer,     MONITOR_JSON,    DEBUG_ABSENT, NULL},
+    {"/accountz",       accountz_answer,  MONITOR_JSON,    DEBUG_ABSENT, "ACCOUNTZ"},
+    {"/accstatz",       accountz_stats,   MONITOR_JSON,    DEBUG_ABSENT, NULL},
+    {"/jsz",            jsz_answer,       MONITOR_JSON,    DEBUG_ABSENT, "JSZ"},
+    {"/gatewayz",       routez_gateways,  MONITOR_JSON,    DEBUG_ABSENT, "GATEWAYZ"},
+    {"/leafz",          routez_leafs,     MONITOR_JSON,    DEBUG_ABSENT, "LEAFZ"},
+    {"/raftz",          raftz_answer,     MONITOR_JSON,    DEBUG_ABSENT, "RAFTZ"},
+    {"/ipqueuesz",      raftz_queues,     MONITOR_JSON,    DEBUG_ABSENT, "IPQUEUESZ"},
+    {NULL,              process_expvarz,  MONITOR_JSON,    DEBUG_ABSENT, "EXPVARZ"},
+    {NULL,              process_profilez, MONITOR_JSON,    DEBUG_ABSENT, "PROFILEZ"},
+    {"/healthz",        healthz_answer,   MONITOR_HEALTH,  DEBUG_ABSENT, "HEALTHZ"},
+    {"/livez",          healthz_live,     MONITOR_HEALTH,  DEBUG_ABSENT, NULL},
+    {"/readyz",         healthz_ready,    MONITOR_HEALTH,  DEBUG_ABSENT, NULL},
+    {"/startupz",       healthz_startup,  MONITOR_HEALTH,  DEBUG_ABSENT, NULL},
+    {"/statusz",        statusz_answer,   MONITOR_JSON,    DEBUG_TOKEN,  "STATUSZ"},
+    {"/metrics",        metrics_answer,   MONITOR_METRICS, DEBUG_TOKEN,  NULL},
+    {"/",               page_answer,      MONITOR_HTML,    DEBUG_PUBLIC, NULL},
 };
 /* clang-format on */
 const size_t monitor_row_count = ARRAY_COUNT(monitor_rows);
@@ -39,7 +42,7 @@ static_assert(ARRAY_COUNT(monitor_rows) <= ARRAY_COUNT(((struct monitor *)0)->re
 const struct monitor_row *monitor_find(struct text path)
 {
     for (const struct monitor_row *row = monitor_rows; row < ARRAY_END(monitor_rows); row++) {
-        if (text_equal(text_of(row->path), path)) return row;
+        if (row->path != NULL && text_equal(text_of(row->path), path)) return row;
     }
     return NULL;
 }
@@ -50,6 +53,11 @@ const struct monitor_row *monitor_find_sys(struct text x)
         if (row->sys != NULL && text_equal(text_of(row->sys), x)) return row;
     }
     return NULL;
+}
+
+bool monitor_serves(const struct monitor *m, const struct monitor_row *row)
+{
+    return row->path != NULL && (m->o->debug_version == NULL || row->debug != DEBUG_ABSENT);
 }
 
 /* ---- queries ---- */
@@ -266,6 +274,48 @@ uint64_t monitor_query_number(struct monitor_query *q, const char *name, uint64_
 void monitor_member_now(struct monitor *m, struct json_out *j, const char *key)
 {
     json_out_time(j, key, env_wall_ns(m->env));
+}
+
+struct account *monitor_js_account_next(struct accounts *accounts, struct account *at)
+{
+    do {
+        at = accounts_next(accounts, at);
+    } while (at != NULL && !at->jetstream);
+    return at;
+}
+
+void monitor_traffic(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
+{
+    json_out_object(j, key);
+    json_out_u64(j, "msgs", msgs);
+    json_out_u64(j, "bytes", bytes);
+    json_out_object_end(j);
+}
+
+uint64_t monitor_routes_up(const struct monitor *m)
+{
+    uint64_t up = 0;
+    struct cluster_peer *p = NULL;
+    while (m->parts->cluster != NULL && (p = cluster_peer_next(m->parts->cluster, p)) != NULL) {
+        up += p->up;
+    }
+    return up;
+}
+
+size_t monitor_certificates(const struct broker_options *o,
+                            const struct tls_conf *out[MONITOR_CERTIFICATES_MAX])
+{
+    const struct tls_conf *const all[MONITOR_CERTIFICATES_MAX] = {o->tls, o->http_tls,
+                                                                  o->cluster_tls, o->websocket.tls};
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
+        bool expires = all[i] != NULL && tls_conf_expires_s(all[i]) != INT64_MAX;
+        for (size_t k = 0; k < count; k++) {
+            if (out[k] == all[i]) expires = false; /* Two listeners share it. */
+        }
+        if (expires) out[count++] = all[i];
+    }
+    return count;
 }
 
 void monitor_uptime(uint64_t ns, char *out, size_t bytes)

@@ -1,6 +1,8 @@
-/* A request's head is read into a buffer of the connection's own; when it is complete the answer is
- * built, queued and written. Bodies are not asked for; one that comes ends the connection after the
- * answer. */
+/* http.c - see http.h.
+ *
+ * A request's head is read into the connection's own buffer. A short answer is sent whole, with its
+ * length. A long one is sent in chunks while it is written (answer.h), and only as fast as the
+ * client reads. The connection reads no further request until its answer is complete. */
 #include "broker/monitor/http.h"
 
 #include <http_parser.h>
@@ -20,6 +22,7 @@
 #define HTTP_URL_BYTES_MAX KIB(4)
 #define HTTP_READ_BYTES KIB(2)
 #define HTTP_OUT_BYTES_MAX MIB(1) /* that wait for who asks on and on without reading */
+#define HTTP_CHUNK_BYTES KIB(256) /* A longer answer is sent in chunks of about this size. */
 #define HTTP_IDLE_NS (30 * NS_PER_S)
 
 struct http {
@@ -33,7 +36,18 @@ struct http {
     void (*gone)(void *ctx);
     void *gone_ctx;
 };
+
+/* The request that a connection is answering. */
+struct http_request {
+    struct http_conn *conn;
+    const struct monitor_row *row;
+    struct monitor_query query;
+    struct answer answer;
+    bool head_sent;
+};
+
 struct http_conn {
+    struct http_request *request; /* NULL: none. */
     struct http *http;
     struct sock *sock;
     struct list_node node;
@@ -51,6 +65,7 @@ struct http_conn {
         char at[288];
     } field, value;
     uint8_t in[HTTP_READ_BYTES];
+    size_t in_from, in_to; /* The bytes of `in` that are not parsed yet. */
 };
 
 /* ---- answers ---- */
@@ -81,6 +96,7 @@ static void conn_close(struct http_conn *c)
 {
     if (c->closed) return;
     c->closed = true;
+    if (c->request != NULL) answer_cancel(&c->request->answer);
     wheel_stop(c->http->wheel, &c->idle);
     c->sock->ops->close(c->sock);
 }
@@ -89,26 +105,33 @@ static void conn_flush(struct http_conn *c)
 {
     if (c->closed) return;
     if (outq_write(&c->out, c->sock) != 0) return;
-    if (c->out.bytes == 0 && c->ending) conn_close(c);
+    if (c->out.bytes == 0 && c->ending && c->request == NULL) conn_close(c);
 }
 
-static void conn_answer(struct http_conn *c, int status, const char *type, struct text body)
+/* `framing` is the header line that tells where the body ends, or "". */
+static void conn_head(struct http_conn *c, int status, const char *type, const char *framing)
 {
-    char head[512], debug[200] = "";
+    char head[640], debug[200] = "";
     const char *version = c->http->m->o->debug_version;
     if (version != NULL)
         snprintf(debug, sizeof debug,
                  "X-NATS-VERSION: %.64s\r\nCache-Control: no-cache, no-store, max-age=0\r\n",
                  version);
-    bool keep = http_should_keep_alive(&c->parser) != 0 && !c->ending;
+    if (http_should_keep_alive(&c->parser) == 0) c->ending = true;
     int bytes = snprintf(head, sizeof head,
-                         "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n"
+                         "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n%s"
                          "Access-Control-Allow-Origin: *\r\n%sConnection: %s\r\n\r\n",
-                         status, status_text(status), type, body.bytes, debug,
-                         keep ? "keep-alive" : "close");
+                         status, status_text(status), type, framing, debug,
+                         c->ending ? "close" : "keep-alive");
     outq_put(&c->out, head, (size_t)bytes);
+}
+
+static void conn_answer(struct http_conn *c, int status, const char *type, struct text body)
+{
+    char length[48];
+    (void)snprintf(length, sizeof length, "Content-Length: %zu\r\n", body.bytes);
+    conn_head(c, status, type, length);
     if (c->parser.method != HTTP_HEAD) outq_put(&c->out, body.at, body.bytes);
-    if (!keep) c->ending = true;
 }
 
 static void answer_plain(struct http_conn *c, int status, const char *text)
@@ -119,40 +142,89 @@ static void answer_plain(struct http_conn *c, int status, const char *text)
                 (struct text){.at = line, .bytes = (size_t)bytes});
 }
 
-/* health answers carry their own body whatever the status. */
-static bool answers_itself(const struct monitor_row *row)
+/* ---- answers of endpoints ---- */
+
+static const char *const content_types[] = {
+    [MONITOR_JSON] = "application/json",
+    [MONITOR_HEALTH] = "application/json",
+    [MONITOR_METRICS] = "text/plain; version=0.0.4; charset=utf-8",
+    [MONITOR_HTML] = "text/html; charset=utf-8",
+};
+
+static bool is_json(const struct monitor_row *row)
 {
-    return row->compact;
+    return row->format == MONITOR_JSON || row->format == MONITOR_HEALTH;
 }
 
-static void answer_json(struct http_conn *c, const struct monitor_row *row, struct text query)
+static void request_end(struct http_conn *c)
 {
-    struct monitor_query *q = check_alloc(sizeof *q);
-    struct json_out j;
-    struct writer w;
-    monitor_query_url(q, query);
-    writer_init(&w, KIB(4));
-    json_out_init(&j, &w, !row->compact);
-    json_out_object(&j, NULL);
-    int status = q->bad ? 400 : row->answer(c->http->m, q, &j);
-    if (status == 200 && q->bad) status = 400;
-    if (status == 200 || (answers_itself(row) && !q->bad)) {
-        json_out_object_end(&j);
-        conn_answer(c, status, row->content_type, writer_all(&w));
-    } else {
-        answer_plain(c, status, q->error[0] != '\0' ? q->error : "error decoding query");
+    if (c->request == NULL) return;
+    answer_close(&c->request->answer);
+    free(c->request);
+    c->request = NULL;
+}
+
+/* HTTP/1.0 has no chunks: there the end of the connection ends the body. */
+static void request_send_part(struct http_request *r, bool last)
+{
+    struct http_conn *c = r->conn;
+    bool chunked = c->parser.http_major == 1 && c->parser.http_minor >= 1;
+    if (!r->head_sent) {
+        if (!chunked) c->ending = true;
+        conn_head(c, 200, content_types[r->row->format],
+                  chunked ? "Transfer-Encoding: chunked\r\n" : "");
+        r->head_sent = true;
     }
-    writer_free(&w);
-    free(q);
+    if (c->parser.method == HTTP_HEAD) return;
+    if (r->answer.body.bytes != 0) {
+        char size[24];
+        int bytes = snprintf(size, sizeof size, "%zx\r\n", r->answer.body.bytes);
+        if (chunked) outq_put(&c->out, size, (size_t)bytes);
+        outq_slice(&c->out, writer_take(&r->answer.body));
+        if (chunked) outq_put(&c->out, "\r\n", 2);
+    }
+    if (chunked && last) outq_put(&c->out, "0\r\n\r\n", 5);
 }
 
-static void answer_text(struct http_conn *c, const struct monitor_row *row)
+/* Writes the next part, and ends the request if that was the last. */
+static void request_advance(struct http_request *r, int status)
 {
-    struct writer w;
-    writer_init(&w, KIB(8));
-    row->text(c->http->m, &w);
-    conn_answer(c, 200, row->content_type, writer_all(&w));
-    writer_free(&w);
+    struct http_conn *c = r->conn;
+    bool complete = answer_write(&r->answer);
+    if (complete && is_json(r->row)) json_out_object_end(&r->answer.json);
+    if (complete && !r->head_sent) {
+        conn_answer(c, status, content_types[r->row->format], writer_all(&r->answer.body));
+    } else if (complete || r->answer.body.bytes >= HTTP_CHUNK_BYTES) {
+        request_send_part(r, complete);
+    }
+    if (complete || (r->head_sent && c->parser.method == HTTP_HEAD)) request_end(c);
+}
+
+static void request_resume(struct answer *a);
+
+static void request_start(struct http_conn *c, const struct monitor_row *row, struct text query)
+{
+    struct monitor *m = c->http->m;
+    struct http_request *r = check_alloc(sizeof *r);
+    struct monitor_query *q = &r->query;
+    c->request = r;
+    r->conn = c;
+    r->row = row;
+    answer_init(&r->answer, &m->answers, row->format == MONITOR_JSON);
+    r->answer.resume = request_resume;
+    if (is_json(row)) {
+        monitor_query_url(q, query);
+        json_out_object(&r->answer.json, NULL);
+    }
+    int status = q->bad ? 400 : row->answer(m, q, &r->answer.json);
+    r->answer.rest = q->rest;
+    if (status == 200 && q->bad) status = 400;
+    if (status == 200 || (row->format == MONITOR_HEALTH && !q->bad)) {
+        request_advance(r, status);
+        return;
+    }
+    answer_plain(c, status, q->error[0] != '\0' ? q->error : "error decoding query");
+    request_end(c);
 }
 
 /* Scrapers are told of an address that ends with a slash, and add /varz: a nats-server takes it. */
@@ -208,36 +280,31 @@ static void debug_health(struct http_conn *c,
     free(q);
 }
 
-static void debug_metrics(struct http_conn *c)
+static bool debug_authorized(const struct http_conn *c)
 {
     const char *token = c->http->m->o->debug_token;
     char wanted[sizeof c->value.at] = "";
-    if (token != NULL) snprintf(wanted, sizeof wanted, "Bearer %s", token);
-    if (token != NULL && !http_text_is(&c->value, text_of(wanted))) {
+    if (token == NULL) return true;
+    snprintf(wanted, sizeof wanted, "Bearer %s", token);
+    return http_text_is(&c->value, text_of(wanted));
+}
+
+/* Returns false if the request is left to the endpoint table. A kubelet kills a pod that fails
+ * /healthz, so that path only asks whether clients are accepted, as in ocis. */
+static bool debug_answered(struct http_conn *c, struct text path, const struct monitor_row *row)
+{
+    if (text_equal(path, TEXT("/healthz"))) {
+        debug_health(c, healthz_accepts);
+    } else if (text_equal(path, TEXT("/readyz"))) {
+        debug_health(c, healthz_ready);
+    } else if (row != NULL && row->debug == DEBUG_TOKEN && !debug_authorized(c)) {
         conn_answer(
             c, 401, "application/json; charset=utf-8",
             TEXT("{\"error\":\"unauthorized\",\"message\":\"the token is missing or wrong\"}\n"));
-        return;
+    } else {
+        return false;
     }
-    struct writer w;
-    writer_init(&w, KIB(8));
-    metrics_text(c->http->m, &w);
-    conn_answer(c, 200, "text/plain; version=0.0.4; charset=utf-8", writer_all(&w));
-    writer_free(&w);
-}
-
-/* A kubelet kills what fails /healthz: it asks whether clients get in, as ocis does, and never
- * whether peers are there. */
-static void conn_route_debug(struct http_conn *c, struct text path)
-{
-    if (text_equal(path, TEXT("/healthz")))
-        debug_health(c, healthz_accepts);
-    else if (text_equal(path, TEXT("/readyz")))
-        debug_health(c, healthz_ready);
-    else if (text_equal(path, TEXT("/metrics")))
-        debug_metrics(c);
-    else
-        answer_plain(c, 404, "404 page not found");
+    return true;
 }
 
 static void conn_route(struct http_conn *c)
@@ -260,21 +327,15 @@ static void conn_route(struct http_conn *c)
         query = (struct text){.at = c->url + url.field_data[UF_QUERY].off,
                               .bytes = url.field_data[UF_QUERY].len};
     }
-    if (c->http->m->o->debug_version != NULL) {
-        conn_route_debug(c, path);
-        return;
-    }
-    const struct monitor_row *row = monitor_find(strip_base(c->http->m, one_slash(path)));
-    if (row == NULL) {
+    struct monitor *m = c->http->m;
+    const struct monitor_row *row = monitor_find(strip_base(m, one_slash(path)));
+    if (m->o->debug_version != NULL && debug_answered(c, path, row)) return;
+    if (row == NULL || !monitor_serves(m, row)) {
         answer_plain(c, 404, "404 page not found");
         return;
     }
-    c->http->m->request_counts[row - monitor_rows]++;
-    if (row->answer != NULL) {
-        answer_json(c, row, query);
-    } else {
-        answer_text(c, row);
-    }
+    m->request_counts[row - monitor_rows]++;
+    request_start(c, row, query);
 }
 
 /* ---- requests ---- */
@@ -331,7 +392,11 @@ static int on_complete(http_parser *p)
 {
     struct http_conn *c = p->data;
     if (!c->ending) conn_route(c);
-    if (c->out.bytes > HTTP_OUT_BYTES_MAX) c->ending = true;
+    if (c->request != NULL) {
+        http_parser_pause(p, 1);
+    } else if (c->out.bytes > HTTP_OUT_BYTES_MAX) {
+        c->ending = true;
+    }
     return 0;
 }
 
@@ -356,10 +421,46 @@ static void on_idle(struct wheel_entry *e)
 
 /* ---- socket ---- */
 
+static void conn_parse(struct http_conn *c)
+{
+    size_t bytes = c->in_to - c->in_from;
+    if (c->ending || bytes == 0) return;
+    size_t done =
+        http_parser_execute(&c->parser, &http_settings, (const char *)c->in + c->in_from, bytes);
+    c->in_from += done;
+    if (c->request != NULL) return;
+    c->head_bytes += done;
+    bool bad = done != bytes || c->parser.upgrade != 0 || c->head_bytes > HTTP_HEAD_BYTES_MAX;
+    if (bad && !c->ending) {
+        c->ending = true;
+        answer_plain(c, 400, "bad request");
+    }
+}
+
+/* Sends what is queued. Asks for the next part of the answer once the kernel has taken all. */
+static void conn_send(struct http_conn *c)
+{
+    conn_flush(c);
+    if (!c->closed && c->request != NULL && c->out.bytes == 0) answer_wait(&c->request->answer);
+}
+
+static void request_resume(struct answer *a)
+{
+    struct http_conn *c = CONTAINER_OF(a, struct http_request, answer)->conn;
+    request_advance(c->request, 200);
+    if (c->request == NULL) {
+        http_parser_pause(&c->parser, 0);
+        conn_parse(c);
+    }
+    conn_idle_start(c);
+    conn_send(c);
+    if (!c->closed && c->request == NULL) c->sock->ops->resume(c->sock);
+}
+
 static void *on_room(struct sock *s, size_t *bytes)
 {
     struct http_conn *c = s->owner;
-    *bytes = sizeof c->in;
+    *bytes = c->request == NULL ? sizeof c->in : 0;
     return c->in;
 }
 
@@ -367,20 +468,16 @@ static void on_data(struct sock *s, size_t bytes)
 {
     struct http_conn *c = s->owner;
     if (c->ending || c->closed) return;
-    size_t done = http_parser_execute(&c->parser, &http_settings, (const char *)c->in, bytes);
-    c->head_bytes += bytes;
-    bool bad = done != bytes || c->parser.upgrade != 0 || c->head_bytes > HTTP_HEAD_BYTES_MAX;
-    if (bad && !c->ending) {
-        c->ending = true;
-        answer_plain(c, 400, "bad request");
-    }
+    c->in_from = 0;
+    c->in_to = bytes;
+    conn_parse(c);
     conn_idle_start(c);
-    conn_flush(c);
+    conn_send(c);
 }
 
 static void on_drained(struct sock *s)
 {
-    conn_flush(s->owner);
+    conn_send(s->owner);
 }
 
 static void http_gone(struct http *h)
@@ -399,6 +496,7 @@ static void on_closed(struct sock *s, int rc, bool reset)
     (void)rc;
     (void)reset;
     wheel_stop(h->wheel, &c->idle);
+    request_end(c);
     outq_free(&c->out);
     list_remove(&c->node);
     free(c);

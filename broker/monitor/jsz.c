@@ -1,11 +1,13 @@
 /* /jsz: JetStream of this node, and what every node holds alike: streams and consumers. The objects
  * are the API's own (broker/js/api/js_info.c), so both always say the same. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/js/api/api.h"
 #include "broker/js/api/js_info.h"
 #include "broker/monitor/monitor.h"
+#include "broker/monitor/status/survey.h"
 
 /* ---- pieces for /varz and /jsz ---- */
 
@@ -34,189 +36,134 @@ void monitor_js_config(struct monitor *m, struct json_out *j, const char *key)
     json_out_object_end(j);
 }
 
-struct js_totals {
-    uint64_t memory, storage, accounts, streams, consumers, msgs, bytes, api_total, api_errors;
-    uint64_t duplicates, redelivered, acked_again, acks_late;
-};
-
-static void add_counted(struct js_totals *t, const struct stream *s)
-{
-    t->duplicates += s->duplicates;
-    LIST_FOREACH (at, &s->consumer_list) {
-        const struct consumer *c = CONTAINER_OF(at, struct consumer, in_stream);
-        t->redelivered += c->counted.redelivered;
-        t->acked_again += c->counted.acked_again;
-        t->acks_late += c->counted.acks_late;
-    }
-}
-
-static struct js_totals totals_of(struct monitor *m)
-{
-    struct js_totals t = {0};
-    struct account *a = NULL;
-    if (m->parts->state == NULL) return t;
-    while ((a = accounts_next(m->o->accounts, a)) != NULL) {
-        if (!a->jetstream) continue;
-        struct state_account_counts n = state_account_counts(m->parts->state, text_of(a->name));
-        struct stream *s;
-        t.accounts++;
-        t.memory += n.memory_bytes;
-        t.storage += n.storage_bytes;
-        t.streams += n.streams;
-        t.consumers += n.consumers;
-        t.api_total += a->api_total;
-        t.api_errors += a->api_errors;
-        for (size_t i = 0; (s = state_stream_nth(m->parts->state, text_of(a->name), i)) != NULL;
-             i++) {
-            struct store_counts counts = stream_counts(s);
-            t.msgs += counts.msgs;
-            t.bytes += counts.bytes;
-            add_counted(&t, s);
-        }
-    }
-    return t;
-}
-
-static void write_stats(const struct js_totals *t, bool clustered, struct json_out *j)
-{
-    json_out_u64(j, "memory", t->memory);
-    json_out_u64(j, "storage", t->storage);
-    json_out_u64(j, "reserved_memory", 0);
-    json_out_u64(j, "reserved_storage", 0);
-    json_out_u64(j, "accounts", t->accounts);
-    json_out_u64(j, "ha_assets", clustered ? t->streams + t->consumers : 0);
-    json_out_object(j, "api");
-    json_out_u64(j, "level", JS_API_LEVEL);
-    json_out_u64(j, "total", t->api_total);
-    json_out_u64(j, "errors", t->api_errors);
-    json_out_object_end(j);
-}
-
 void monitor_js_stats(struct monitor *m, struct json_out *j)
 {
-    struct js_totals t = totals_of(m);
-    write_stats(&t, m->parts->cluster != NULL, j);
-}
-
-static void write_replica(const struct group_member *member,
-                          const struct group_peer_status *status,
-                          bool up,
-                          uint64_t silent_ns,
-                          struct json_out *j)
-{
-    char id[9];
-    json_out_object(j, NULL);
-    json_out_string(j, "name", member->name);
-    json_out_bool(j, "current", (status != NULL ? status->up : up) && !member->waits);
-    if (!up) json_out_bool(j, "offline", true);
-    json_out_u64(j, "active", status != NULL ? status->silent_ns : silent_ns);
-    js_info_peer_id(member->name, id);
-    json_out_string(j, "peer", id);
+    struct state_account_counts sum = {0};
+    uint64_t accounts = 0, api_total = 0, api_errors = 0;
+    struct account *a = NULL;
+    while ((a = monitor_js_account_next(m->o->accounts, a)) != NULL) {
+        struct state_account_counts n = state_account_counts(m->parts->state, text_of(a->name));
+        accounts++;
+        sum.memory_bytes += n.memory_bytes;
+        sum.storage_bytes += n.storage_bytes;
+        sum.streams += n.streams;
+        sum.consumers += n.consumers;
+        api_total += a->api_total;
+        api_errors += a->api_errors;
+    }
+    json_out_u64(j, "memory", sum.memory_bytes);
+    json_out_u64(j, "storage", sum.storage_bytes);
+    json_out_u64(j, "reserved_memory", 0);
+    json_out_u64(j, "reserved_storage", 0);
+    json_out_u64(j, "accounts", accounts);
+    json_out_u64(j, "ha_assets", m->parts->cluster != NULL ? sum.streams + sum.consumers : 0);
+    json_out_object(j, "api");
+    json_out_u64(j, "level", JS_API_LEVEL);
+    json_out_u64(j, "total", api_total);
+    json_out_u64(j, "errors", api_errors);
     json_out_object_end(j);
 }
 
-static void write_replicas(struct monitor *m,
-                           const struct group_member *members,
-                           size_t count,
-                           struct json_out *j)
+void monitor_js_replicas(struct monitor *m, struct json_out *j)
 {
-    struct group *g = m->parts->group;
-    struct group_peer_status peers[LIMIT_VOTERS * 2];
-    size_t known = group_leads(g) ? group_peers(g, peers, ARRAY_COUNT(peers)) : 0;
-    json_out_array(j, "replicas");
-    for (size_t i = 0; i < count; i++) {
-        const struct group_peer_status *status = NULL;
-        if (members[i].id == group_leader(g)) continue;
-        for (size_t k = 0; k < known; k++) {
-            if (peers[k].id == members[i].id) status = &peers[k];
-        }
-        const struct cluster_peer *peer =
-            m->parts->cluster == NULL ? NULL : cluster_peer(m->parts->cluster, members[i].id);
-        bool up = members[i].id == m->parts->self || (peer != NULL && peer->up);
-        uint64_t silent =
-            m->parts->cluster == NULL ? 0 : cluster_silent_ns(m->parts->cluster, members[i].id);
-        write_replica(&members[i], status, up, silent, j);
-    }
-    json_out_array_end(j);
+    struct roster roster;
+    roster_read(m, &roster);
+    roster_write_replicas(&roster, j);
 }
 
 void monitor_js_meta(struct monitor *m, struct json_out *j, const char *key, bool peers)
 {
-    struct group *g = m->parts->group;
-    struct group_member members[LIMIT_VOTERS * 2];
-    if (g == NULL) return;
-    size_t count = group_members(g, members, ARRAY_COUNT(members));
+    struct roster roster;
+    if (m->parts->group == NULL) return;
+    roster_read(m, &roster);
     json_out_object(j, key);
     json_out_string(j, "name", m->o->cluster_name != NULL ? m->o->cluster_name : "");
-    size_t voters = 0;
-    char id[9];
-    for (size_t i = 0; i < count; i++) {
-        voters += members[i].voter;
-        if (members[i].id != group_leader(g)) continue;
-        json_out_string(j, "leader", members[i].name);
-        js_info_peer_id(members[i].name, id);
+    if (roster.leader != NULL) {
+        char id[9];
+        js_info_peer_id(roster.leader->name, id);
+        json_out_string(j, "leader", roster.leader->name);
         json_out_string(j, "peer", id);
     }
-    if (peers) write_replicas(m, members, count, j);
-    json_out_u64(j, "cluster_size", count);
-    json_out_u64(j, "quorum_needed", voters / 2 + 1);
+    if (peers) roster_write_replicas(&roster, j);
+    json_out_u64(j, "cluster_size", roster.members);
+    json_out_u64(j, "quorum_needed", roster.voters / 2 + 1);
     json_out_u64(j, "pending", 0);
     json_out_u64(j, "pending_requests", 0);
     json_out_u64(j, "pending_infos", 0);
     json_out_object_end(j);
 }
 
-/* ---- details ---- */
+/* ---- /jsz, in parts ---- */
 
 enum jsz_depth { JSZ_SUMS, JSZ_ACCOUNTS, JSZ_STREAMS, JSZ_CONSUMERS };
-struct jsz {
-    struct monitor *m;
+struct jsz_options {
     enum jsz_depth depth;
-    const char *account;
+    const char *account; /* "": all accounts. */
     bool leader_only, raft;
-    uint64_t offset, limit;
+    uint64_t offset, limit; /* Of accounts. */
 };
 
-/* One group replicates them all, but tools that compare what nodes have tell streams and consumers
- * apart by their groups' names (`nats server stream-check`): each gets one of its own. */
-static void write_raft_groups(const struct stream *s, struct json_out *j)
-{
-    struct text stream = s->config.name;
-    char group[2 * LIMIT_NAME_BYTES + 2];
-    json_out_text(j, "stream_raft_group", stream);
-    json_out_array(j, "consumer_raft_groups");
-    LIST_FOREACH (at, &s->consumer_list) {
-        const struct consumer *c = CONTAINER_OF(at, struct consumer, in_stream);
-        (void)snprintf(group, sizeof group, "%.*s.%.*s", (int)stream.bytes, stream.at,
-                       (int)c->name.bytes, c->name.at);
-        json_out_object(j, NULL);
-        json_out_text(j, "name", c->name);
-        json_out_string(j, "raft_group", group);
-        json_out_object_end(j);
-    }
-    json_out_array_end(j);
-}
+/* What the next step writes. */
+enum jsz_phase { JSZ_TOTALS, JSZ_ACCOUNT, JSZ_STREAM, JSZ_CONSUMER, JSZ_RAFT_GROUP, JSZ_DONE };
+struct jsz {
+    struct answer_rest rest;
+    struct monitor *m;
+    struct jsz_options o;
+    bool one_account; /* The answer is the members of one account, not a list of accounts. */
+    enum jsz_phase phase;
+    struct survey survey;
+    uint64_t account_count, accounts_seen;
+    struct account *account;
+    struct asset_walk walk;
+};
 
-static void write_stream(const struct jsz *z, struct stream *s, struct json_out *j)
+static void write_totals(const struct jsz *z, struct json_out *j)
 {
-    json_out_object(j, NULL);
-    json_out_text(j, "name", s->config.name);
-    js_info_stream_members(z->m->engine, s, j, NULL);
-    js_info_alone(z->m->engine, j);
-    if (z->depth >= JSZ_CONSUMERS) {
-        json_out_array(j, "consumer_detail");
-        LIST_FOREACH (at, &s->consumer_list) {
-            struct consumer *c = CONTAINER_OF(at, struct consumer, in_stream);
-            js_info_consumer(z->m->engine, c, j, NULL);
-        }
-        json_out_array_end(j);
-    }
-    if (z->raft) write_raft_groups(s, j);
+    const struct survey_totals *t = &z->survey.totals;
+    monitor_js_config(z->m, j, "config");
+    monitor_js_stats(z->m, j);
+    json_out_u64(j, "streams", t->streams);
+    json_out_u64(j, "consumers", t->consumers);
+    json_out_u64(j, "messages", t->msgs);
+    json_out_u64(j, "bytes", t->bytes);
+    json_out_u64(j, "total", z->account_count);
+    /* Duplicates and redeliveries since this node started. nats-server has no such member. */
+    json_out_object(j, "gannet");
+    json_out_u64(j, "duplicates_suppressed", t->duplicates);
+    json_out_u64(j, "redelivered", t->redelivered);
+    json_out_u64(j, "acks_after_redelivery", t->acked_again);
+    json_out_u64(j, "acks_late", t->acks_late);
     json_out_object_end(j);
+    if (group_leads(z->m->parts->group)) {
+        json_out_u64(j, "streams_leader", t->streams);
+        json_out_u64(j, "consumers_leader", t->consumers);
+    }
+    if (z->m->parts->cluster != NULL) monitor_js_meta(z->m, j, "meta_cluster", true);
 }
 
-static void write_account(const struct jsz *z, struct account *a, struct json_out *j)
+static enum jsz_phase step_totals(struct jsz *z, struct json_out *j)
 {
+    struct survey_item item;
+    if (survey_next(&z->survey, &item)) {
+        z->account_count += item.account != NULL;
+        return JSZ_TOTALS;
+    }
+    write_totals(z, j);
+    if (z->o.depth == JSZ_SUMS) return JSZ_DONE;
+    json_out_array(j, "account_details");
+    return JSZ_ACCOUNT;
+}
+
+static enum jsz_phase end_account(const struct jsz *z, struct json_out *j)
+{
+    if (z->one_account) return JSZ_DONE;
+    json_out_object_end(j);
+    return JSZ_ACCOUNT;
+}
+
+static enum jsz_phase begin_account(struct jsz *z, struct json_out *j)
+{
+    const struct account *a = z->account;
     struct state_account_counts n = state_account_counts(z->m->parts->state, text_of(a->name));
     json_out_text(j, "name", claims_account_name(a));
     json_out_string(j, "id", a->name);
@@ -232,55 +179,132 @@ static void write_account(const struct jsz *z, struct account *a, struct json_ou
     json_out_u64(j, "total", a->api_total);
     json_out_u64(j, "errors", a->api_errors);
     json_out_object_end(j);
-    if (z->depth >= JSZ_STREAMS) {
-        struct stream *s;
-        json_out_array(j, "stream_detail");
-        for (size_t i = 0; (s = state_stream_nth(z->m->parts->state, text_of(a->name), i)) != NULL;
-             i++) {
-            write_stream(z, s, j);
-        }
+    if (z->o.depth < JSZ_STREAMS) return end_account(z, j);
+    json_out_array(j, "stream_detail");
+    asset_walk_init(&z->walk, z->m->parts->state, a->name);
+    return JSZ_STREAM;
+}
+
+static enum jsz_phase step_account(struct jsz *z, struct json_out *j)
+{
+    z->account = monitor_js_account_next(z->m->o->accounts, z->account);
+    if (z->account == NULL) {
         json_out_array_end(j);
+        return JSZ_DONE;
     }
+    if (z->o.account[0] != '\0' && strcmp(z->account->name, z->o.account) != 0) return JSZ_ACCOUNT;
+    uint64_t index = z->accounts_seen++;
+    if (index < z->o.offset || index - z->o.offset >= z->o.limit) return JSZ_ACCOUNT;
+    json_out_object(j, NULL);
+    return begin_account(z, j);
 }
 
-static void write_accounts(const struct jsz *z, struct json_out *j)
+/* One Raft group replicates everything, but `nats server stream-check` tells streams and consumers
+ * apart by the names of their groups. So each gets a name of its own. */
+static enum jsz_phase after_consumers(struct jsz *z, struct json_out *j)
 {
-    struct account *a = NULL;
-    uint64_t seen = 0;
-    json_out_array(j, "account_details");
-    while ((a = accounts_next(z->m->o->accounts, a)) != NULL) {
-        if (!a->jetstream) continue;
-        if (z->account[0] != '\0' && strcmp(a->name, z->account) != 0) continue;
-        if (seen++ < z->offset || seen > z->offset + z->limit) continue;
-        json_out_object(j, NULL);
-        write_account(z, a, j);
+    if (!z->o.raft) {
         json_out_object_end(j);
+        return JSZ_STREAM;
     }
-    json_out_array_end(j);
+    json_out_string(j, "stream_raft_group", z->walk.name);
+    json_out_array(j, "consumer_raft_groups");
+    asset_walk_rewind(&z->walk);
+    return JSZ_RAFT_GROUP;
 }
 
-static int read_query(struct jsz *z, struct monitor_query *q)
+static enum jsz_phase step_stream(struct jsz *z, struct json_out *j)
 {
-    z->account = monitor_query_text(q, "acc");
-    z->leader_only = monitor_query_flag(q, "leader-only");
-    z->raft = monitor_query_flag(q, "raft");
-    z->offset = monitor_query_number(q, "offset", 0);
-    z->limit = monitor_query_number(q, "limit", MONITOR_CONNS_MAX);
-    if (z->limit == 0) z->limit = MONITOR_CONNS_MAX;
-    bool consumers = monitor_query_flag(q, "consumers"), streams = monitor_query_flag(q, "streams");
-    bool accounts = monitor_query_flag(q, "accounts");
+    struct stream *s = asset_walk_stream(&z->walk);
+    if (s == NULL) {
+        json_out_array_end(j);
+        return end_account(z, j);
+    }
+    json_out_object(j, NULL);
+    json_out_text(j, "name", s->config.name);
+    js_info_stream_members(z->m->engine, s, j, NULL);
+    js_info_alone(z->m->engine, j);
+    if (z->o.depth < JSZ_CONSUMERS) return after_consumers(z, j);
+    json_out_array(j, "consumer_detail");
+    return JSZ_CONSUMER;
+}
+
+static enum jsz_phase step_consumer(struct jsz *z, struct json_out *j)
+{
+    struct consumer *c = asset_walk_consumer(&z->walk);
+    if (c == NULL) {
+        json_out_array_end(j);
+        return after_consumers(z, j);
+    }
+    js_info_consumer(z->m->engine, c, j, NULL);
+    return JSZ_CONSUMER;
+}
+
+static enum jsz_phase step_raft_group(struct jsz *z, struct json_out *j)
+{
+    const struct consumer *c = asset_walk_consumer(&z->walk);
+    char group[2 * LIMIT_NAME_BYTES + 2];
+    if (c == NULL) {
+        json_out_array_end(j);
+        json_out_object_end(j);
+        return JSZ_STREAM;
+    }
+    (void)snprintf(group, sizeof group, "%s.%.*s", z->walk.name, (int)c->name.bytes, c->name.at);
+    json_out_object(j, NULL);
+    json_out_text(j, "name", c->name);
+    json_out_string(j, "raft_group", group);
+    json_out_object_end(j);
+    return JSZ_RAFT_GROUP;
+}
+
+static bool jsz_step(struct answer_rest *rest, struct json_out *j)
+{
+    static enum jsz_phase (*const steps[JSZ_DONE])(struct jsz *z, struct json_out *j) = {
+        [JSZ_TOTALS] = step_totals,     [JSZ_ACCOUNT] = step_account,       [JSZ_STREAM] = step_stream,
+        [JSZ_CONSUMER] = step_consumer, [JSZ_RAFT_GROUP] = step_raft_group,
+    };
+    struct jsz *z = CONTAINER_OF(rest, struct jsz, rest);
+    if (z->phase != JSZ_DONE) z->phase = steps[z->phase](z, j);
+    return z->phase != JSZ_DONE;
+}
+
+static void jsz_free(struct answer_rest *rest)
+{
+    struct jsz *z = CONTAINER_OF(rest, struct jsz, rest);
+    survey_close(&z->survey);
+    free(z);
+}
+
+static struct jsz *jsz_new(struct monitor *m, const struct jsz_options *o, struct monitor_query *q)
+{
+    struct jsz *z = check_alloc(sizeof *z);
+    z->rest = (struct answer_rest){.step = jsz_step, .free = jsz_free};
+    z->m = m;
+    z->o = *o;
+    survey_init(&z->survey, m);
+    q->rest = &z->rest;
+    return z;
+}
+
+/* Returns false if a parameter is malformed. */
+static bool read_options(struct monitor_query *q, struct jsz_options *o)
+{
+    *o = (struct jsz_options){.account = monitor_query_text(q, "acc")};
+    o->leader_only = monitor_query_flag(q, "leader-only");
+    o->raft = monitor_query_flag(q, "raft");
+    o->offset = monitor_query_number(q, "offset", 0);
+    o->limit = monitor_query_number(q, "limit", MONITOR_CONNS_MAX);
+    if (o->limit == 0) o->limit = MONITOR_CONNS_MAX;
+    if (monitor_query_flag(q, "accounts") || o->account[0] != '\0') o->depth = JSZ_ACCOUNTS;
+    if (monitor_query_flag(q, "streams")) o->depth = JSZ_STREAMS;
+    if (monitor_query_flag(q, "consumers")) o->depth = JSZ_CONSUMERS;
     (void)monitor_query_flag(q, "config");
-    if (q->bad) return 400;
-    z->depth = consumers                           ? JSZ_CONSUMERS
-               : streams                           ? JSZ_STREAMS
-               : accounts || z->account[0] != '\0' ? JSZ_ACCOUNTS
-                                                   : JSZ_SUMS;
-    return 0;
+    return !q->bad;
 }
 
 int jsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    struct jsz z = {.m = m};
+    struct jsz_options o;
     json_out_string(j, "server_id", m->o->server_id);
     monitor_member_now(m, j, "now");
     if (m->parts->state == NULL || m->engine == NULL) {
@@ -288,52 +312,32 @@ int jsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
         monitor_js_config(m, j, "config");
         return 200;
     }
-    int status = read_query(&z, q);
-    if (status != 0) return status;
-    bool leads = group_leads(m->parts->group);
-    if (z.leader_only && !leads) {
+    if (!read_options(q, &o)) return 400;
+    if (o.leader_only && !group_leads(m->parts->group)) {
         (void)snprintf(q->error, sizeof q->error, "filtered response: not leader");
         return 400;
     }
-    struct js_totals t = totals_of(m);
-    monitor_js_config(m, j, "config");
-    write_stats(&t, m->parts->cluster != NULL, j);
-    json_out_u64(j, "streams", t.streams);
-    json_out_u64(j, "consumers", t.consumers);
-    json_out_u64(j, "messages", t.msgs);
-    json_out_u64(j, "bytes", t.bytes);
-    json_out_u64(j, "total", t.accounts);
-    /* How 'exactly once' fares, since this node started: no member of a nats-server's answer. */
-    json_out_object(j, "gannet");
-    json_out_u64(j, "duplicates_suppressed", t.duplicates);
-    json_out_u64(j, "redelivered", t.redelivered);
-    json_out_u64(j, "acks_after_redelivery", t.acked_again);
-    json_out_u64(j, "acks_late", t.acks_late);
-    json_out_object_end(j);
-    if (leads) {
-        json_out_u64(j, "streams_leader", t.streams);
-        json_out_u64(j, "consumers_leader", t.consumers);
-    }
-    if (m->parts->cluster != NULL) monitor_js_meta(m, j, "meta_cluster", true);
-    if (z.depth != JSZ_SUMS) write_accounts(&z, j);
+    (void)jsz_new(m, &o, q);
     return 200;
 }
 
 int jsz_account(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    struct jsz z = {.m = m};
+    struct jsz_options o;
     if (m->parts->state == NULL) {
         (void)snprintf(q->error, sizeof q->error, "JetStream not enabled");
         return 500;
     }
-    int status = read_query(&z, q);
-    if (status != 0) return status;
-    struct account *a = accounts_get(m->o->accounts, text_of(z.account));
+    if (!read_options(q, &o)) return 400;
+    struct account *a = accounts_get(m->o->accounts, text_of(o.account));
     if (a == NULL || !a->jetstream) {
         (void)snprintf(q->error, sizeof q->error, "account \"%.100s\" not jetstream enabled",
-                       z.account);
+                       o.account);
         return 400;
     }
-    write_account(&z, a, j);
+    struct jsz *z = jsz_new(m, &o, q);
+    z->one_account = true;
+    z->account = a;
+    z->phase = begin_account(z, j);
     return 200;
 }

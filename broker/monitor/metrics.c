@@ -1,279 +1,402 @@
-/* /metrics: Prometheus text under the names of the usual exporter, so that its dashboards work
- * unchanged. Streams and consumers are bounded in number: beyond, a line says how many were left
- * out. */
+/* metrics.c - /metrics in Prometheus' text format, written in parts.
+ *
+ * First a survey adds up the totals, checks the conditions, and notes the accounts, streams and
+ * consumers that get samples. Then the metrics of metric_table.c are written one after the other,
+ * each with all its samples, as the format demands. One step writes one sample. */
 #include <inttypes.h>
+#include <jansson.h>
+#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
+#include <stdlib.h>
 
+#include "broker/js/stream/copy.h"
+#include "broker/monitor/metric_table.h"
 #include "broker/monitor/monitor.h"
 #include "cluster/net/tls_conf.h"
-#include "store/base/stats.h"
 
-#define METRICS_ASSETS_MAX 2000
+#define ASSETS_MAX 2000 /* Streams, consumers and sources with samples of their own, each. */
 
-static void put(struct writer *w, const char *fmt, ...) PRINTF_LIKE(2, 3);
-static void put(struct writer *w, const char *fmt, ...)
+struct noted_source {
+    uint32_t stream, index;
+};
+
+struct metrics {
+    struct answer_rest rest;
+    struct metric_input in;
+    struct survey survey;
+    bool surveyed;
+    struct roster roster; /* As of the survey's end. */
+    struct account **accounts;
+    uint32_t streams[ASSETS_MAX], consumers[ASSETS_MAX];
+    struct noted_source sources[ASSETS_MAX];
+    size_t account_count, stream_count, consumer_count, source_count;
+    /* The position: which sample of which metric comes next, under which of its names. */
+    size_t group, row, sample;
+    bool alias;
+    struct writer labels; /* Of the current sample, without braces. */
+};
+
+static void put(struct writer *w, const char *format, ...) PRINTF_LIKE(2, 3);
+static void put(struct writer *w, const char *format, ...)
 {
-    char line[2048];
+    char text[512];
     va_list args;
-    va_start(args, fmt);
-    int bytes = vsnprintf(line, sizeof line, fmt, args);
+    va_start(args, format);
+    int bytes = vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (bytes > 0)
-        writer_put(w, line, (size_t)bytes < sizeof line ? (size_t)bytes : sizeof line - 1);
+    CHECK(bytes >= 0 && (size_t)bytes < sizeof text);
+    writer_put(w, text, (size_t)bytes);
 }
 
-static void put_value(struct writer *w, const struct monitor *m, const char *name, double value)
+/* ---- labels ---- */
+
+static bool is_utf8(struct text t)
 {
-    put(w, "# TYPE nats_%s gauge\nnats_%s{server_id=\"%s\"} %.17g\n", name, name, m->o->server_id,
-        value);
+    json_t *string = json_stringn(t.at, t.bytes);
+    json_decref(string);
+    return string != NULL;
 }
 
-static uint64_t routes_up(const struct monitor *m)
+/* Prometheus drops a whole scrape for one label that is not UTF-8. Such bytes are written as %XX. */
+static void label_text(struct metrics *z, const char *name, struct text value)
 {
-    uint64_t up = 0;
-    struct cluster_peer *p = NULL;
-    while (m->parts->cluster != NULL && (p = cluster_peer_next(m->parts->cluster, p)) != NULL) {
-        up += p->up;
-    }
-    return up;
-}
-
-static void put_server(struct monitor *m, struct writer *w)
-{
-    const struct listener_stats *s = &m->listener->stats;
-    struct router_stats r;
-    router_stats(m->router, &r);
-    const struct {
-        const char *name;
-        double value;
-    } rows[] = {
-        {"varz_connections", (double)m->listener->conn_count},
-        {"varz_total_connections", (double)s->total_conns},
-        {"varz_max_connections", m->o->max_connections},
-        {"varz_routes", (double)routes_up(m)},
-        {"varz_remotes", (double)routes_up(m)},
-        {"varz_cpu", process_cpu(m)},
-        {"varz_cores", process_cores()},
-        {"varz_mem", (double)process_rss_bytes()},
-        {"varz_in_msgs", (double)s->in_msgs},
-        {"varz_out_msgs", (double)s->out_msgs},
-        {"varz_in_bytes", (double)s->in_bytes},
-        {"varz_out_bytes", (double)s->out_bytes},
-        {"varz_slow_consumers", (double)s->slow_consumers},
-        {"varz_stale_connections", (double)s->stale_conns},
-        {"varz_stalled_clients", (double)s->stalls},
-        {"varz_subscriptions", (double)r.subs},
-        {"varz_max_payload", (double)m->o->max_payload},
-        {"varz_max_pending", (double)m->o->max_pending},
-        {"varz_jetstream_config_max_memory", (double)m->o->js_max_memory},
-        {"varz_jetstream_config_max_storage", (double)m->o->js_max_file},
-        {"connz_num_connections", (double)m->listener->conn_count},
-        {"connz_total", (double)m->listener->conn_count},
-        {"routez_num_routes", (double)routes_up(m)},
-        {"subsz_num_subscriptions", (double)r.subs},
-        {"subsz_num_cache", (double)r.cached},
-        {"subsz_num_inserts", (double)r.inserts},
-        {"subsz_num_removes", (double)r.removes},
-        {"subsz_num_matches", (double)r.matches},
-        {"subsz_cache_hit_rate", r.matches == 0 ? 0 : (double)r.cache_hits / (double)r.matches},
-        {"subsz_max_fanout", (double)r.max_fanout},
-        {"subsz_avg_fanout", r.avg_fanout},
-        {"server_jetstream_disabled", m->parts->state == NULL},
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
-        put_value(w, m, rows[i].name, rows[i].value);
-}
-
-/* Gannet's own: what tells whether a cluster is well. */
-static void put_group(struct monitor *m, struct writer *w)
-{
-    struct group *g = m->parts->group;
-    if (g == NULL) return;
-    put_value(w, m, "gannet_raft_leader", group_leads(g));
-    put_value(w, m, "gannet_raft_leader_known", group_leader(g) != 0);
-    put_value(w, m, "gannet_raft_term", (double)group_term(g));
-    put_value(w, m, "gannet_raft_committed", (double)group_committed(g));
-    put_value(w, m, "gannet_raft_applied", (double)group_applied(g));
-    put_value(w, m, "gannet_raft_outstanding_bytes", (double)propose_outstanding(g));
-    if (m->engine != NULL)
-        put_value(w, m, "gannet_consumers_stuck", (double)engine_stuck(m->engine));
-}
-
-/* How long the loop was busy between two waits for events: what everybody else waited. */
-static void put_turns(const struct monitor *m, struct writer *w)
-{
-    static const uint64_t bounds_us[] = {100, 500, 1000, 5000, 10000, 50000, 100000, 1000000};
-    const struct stats_histogram *h = m->o->turns;
-    const char *id = m->o->server_id;
-    if (h == NULL) return;
-    put(w, "# TYPE nats_gannet_loop_turn_seconds histogram\n");
-    for (size_t i = 0; i < ARRAY_COUNT(bounds_us); i++)
-        put(w, "nats_gannet_loop_turn_seconds_bucket{server_id=\"%s\",le=\"%g\"} %" PRIu64 "\n", id,
-            (double)bounds_us[i] / 1e6, stats_at_most(h, bounds_us[i] * NS_PER_US));
-    put(w,
-        "nats_gannet_loop_turn_seconds_bucket{server_id=\"%s\",le=\"+Inf\"} %" PRIu64
-        "\nnats_gannet_loop_turn_seconds_sum{server_id=\"%s\"} %.9f"
-        "\nnats_gannet_loop_turn_seconds_count{server_id=\"%s\"} %" PRIu64 "\n",
-        id, h->count, id, (double)h->sum / 1e9, id, h->count);
-    put_value(w, m, "gannet_loop_turn_max_seconds", (double)h->max / 1e9);
-}
-
-static void put_certificates(const struct monitor *m, struct writer *w)
-{
-    const struct tls_conf *const all[] = {m->o->tls, m->o->http_tls, m->o->cluster_tls};
-    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
-        if (all[i] == NULL || tls_conf_expires_s(all[i]) == INT64_MAX) continue;
-        put(w,
-            "nats_gannet_tls_cert_not_after_seconds{server_id=\"%s\",listener=\"%s\"} %" PRId64
-            "\nnats_gannet_tls_cert_days_left{server_id=\"%s\",listener=\"%s\"} %d\n",
-            m->o->server_id, tls_conf_name(all[i]), tls_conf_expires_s(all[i]), m->o->server_id,
-            tls_conf_name(all[i]), tls_conf_days(all[i]));
-    }
-}
-
-/* ---- streams and consumers ---- */
-
-/* Label values: backslash, quote and line feed are escaped. */
-static const char *label(struct text t, char *out, size_t bytes)
-{
-    size_t at = 0;
-    for (size_t i = 0; i < t.bytes && at + 3 < bytes; i++) {
-        char c = t.at[i];
-        if (c == '\\' || c == '"') out[at++] = '\\';
-        if (c == '\n') {
-            out[at++] = '\\';
-            c = 'n';
+    struct writer *w = &z->labels;
+    if (w->bytes != 0) writer_u8(w, ',');
+    writer_put(w, name, strlen(name));
+    writer_put(w, "=\"", 2);
+    bool checked = false;
+    bool valid = true;
+    for (size_t i = 0; i < value.bytes; i++) {
+        uint8_t c = (uint8_t)value.at[i];
+        if (c >= 0x80 && !checked) valid = is_utf8(value);
+        checked = checked || c >= 0x80;
+        if (c >= 0x80 && !valid) {
+            put(w, "%%%02X", c);
+            continue;
         }
-        out[at++] = c;
+        if (c == '\\' || c == '"' || c == '\n') writer_u8(w, '\\');
+        writer_u8(w, c == '\n' ? 'n' : c);
     }
-    out[at] = '\0';
-    return out;
+    writer_u8(w, '"');
 }
 
-static void asset_labels(const struct monitor *m,
-                         const struct stream *s,
-                         const struct consumer *c,
-                         char *out,
-                         size_t bytes)
+static void label(struct metrics *z, const char *name, const char *value)
 {
-    char stream[520], consumer[520], account[520], domain[128];
-    bool leads = group_leads(m->parts->group);
-    int used = snprintf(
-        out, bytes,
-        "server_id=\"%s\",server_name=\"%s\",cluster=\"%s\",domain=\"%s\",account=\"%s\","
-        "stream_name=\"%s\",is_stream_leader=\"%s\"",
-        m->o->server_id, m->o->server_name, m->o->cluster_name != NULL ? m->o->cluster_name : "",
-        label(text_of(m->o->domain), domain, sizeof domain),
-        label(s->account, account, sizeof account), label(s->config.name, stream, sizeof stream),
-        leads ? "true" : "false");
-    if (c == NULL || used < 0 || (size_t)used >= bytes) return;
-    (void)snprintf(out + used, bytes - (size_t)used,
-                   ",consumer_name=\"%s\",is_consumer_leader=\"%s\"",
-                   label(c->name, consumer, sizeof consumer), leads ? "true" : "false");
+    label_text(z, name, text_of(value));
 }
 
-static void put_stream(const struct monitor *m, struct writer *w, struct stream *s)
+static void label_node(struct metrics *z)
 {
-    char labels[1800];
-    struct store_counts n = stream_counts(s);
-    const struct {
-        const char *name;
-        uint64_t value;
-    } rows[] = {
-        {"total_messages", n.msgs},    {"total_bytes", n.bytes},
-        {"first_seq", n.first},        {"last_seq", n.last},
-        {"subject_count", n.subjects}, {"consumer_count", s->consumers.count},
+    label(z, "server_name", z->in.m->o->server_name);
+}
+
+static void label_process(struct metrics *z)
+{
+    label(z, "server_id", z->in.m->o->server_id);
+    label_node(z);
+}
+
+static const char *leads_text(const struct metrics *z)
+{
+    return z->roster.leader == z->roster.self ? "true" : "false";
+}
+
+static void label_stream(struct metrics *z, const struct stream *s)
+{
+    label_process(z);
+    label(z, "cluster", z->in.m->o->cluster_name);
+    label(z, "domain", z->in.m->o->domain);
+    label_text(z, "account", s->account);
+    label_text(z, "stream_name", s->config.name);
+    label(z, "is_stream_leader", leads_text(z));
+}
+
+/* ---- scopes: each function sets the labels and the input of sample n ---- */
+
+enum pick { PICK_SAMPLE, PICK_SKIP, PICK_END };
+
+static enum pick pick_process(struct metrics *z, size_t n)
+{
+    label_process(z);
+    return n == 0 ? PICK_SAMPLE : PICK_END;
+}
+
+static enum pick pick_node(struct metrics *z, size_t n)
+{
+    label_node(z);
+    return n == 0 ? PICK_SAMPLE : PICK_END;
+}
+
+static enum pick pick_build(struct metrics *z, size_t n)
+{
+    label_node(z);
+    label(z, "version", z->in.m->o->gannet_version);
+    label(z, "commit", z->in.m->o->git_commit);
+    return n == 0 ? PICK_SAMPLE : PICK_END;
+}
+
+static enum pick pick_role(struct metrics *z, size_t n)
+{
+    if (n > ROSTER_OUTSIDE) return PICK_END;
+    label_node(z);
+    label(z, "role", roster_role_name((enum roster_role)n));
+    z->in.values[0] = z->roster.self->role == n;
+    return PICK_SAMPLE;
+}
+
+/* While a node with a replaced disk joins, two members have its name. The newer one counts. */
+static enum pick pick_follower(struct metrics *z, size_t n)
+{
+    if (n >= z->roster.members) return PICK_END;
+    const struct roster_node *node = &z->roster.nodes[n];
+    for (size_t later = n + 1; later < z->roster.members; later++) {
+        if (strcmp(z->roster.nodes[later].name, node->name) == 0) return PICK_SKIP;
+    }
+    label_node(z);
+    label(z, "follower", node->name);
+    z->in.values[0] = (double)node->lag;
+    z->in.values[1] = node->current;
+    return node == z->roster.leader ? PICK_SKIP : PICK_SAMPLE;
+}
+
+static enum pick pick_certificate(struct metrics *z, size_t n)
+{
+    const struct tls_conf *all[MONITOR_CERTIFICATES_MAX];
+    if (n >= monitor_certificates(z->in.m->o, all)) return PICK_END;
+    label_process(z);
+    label(z, "listener", tls_conf_name(all[n]));
+    z->in.values[0] = (double)tls_conf_expires_s(all[n]);
+    z->in.values[1] = tls_conf_days(all[n]);
+    return PICK_SAMPLE;
+}
+
+static enum pick pick_condition(struct metrics *z, size_t n)
+{
+    if (n >= CONDITIONS) return PICK_END;
+    label_node(z);
+    label(z, "condition", findings_conditions[n].id);
+    z->in.values[0] = (double)z->survey.findings.counts[n];
+    return PICK_SAMPLE;
+}
+
+static enum pick pick_account(struct metrics *z, size_t n)
+{
+    if (n >= z->account_count) return PICK_END;
+    z->in.account = z->accounts[n];
+    z->in.account_counts = state_account_counts(z->survey.state, text_of(z->in.account->name));
+    label(z, "account", z->in.account->name);
+    return PICK_SAMPLE;
+}
+
+static enum pick pick_stream(struct metrics *z, size_t n)
+{
+    if (n >= z->stream_count) return PICK_END;
+    const struct stream *s = state_stream_by_id(z->survey.state, z->streams[n]);
+    if (s == NULL) return PICK_SKIP;
+    z->in.stream = s;
+    z->in.counts = stream_counts(s);
+    label_stream(z, s);
+    return PICK_SAMPLE;
+}
+
+static enum pick pick_copy(struct metrics *z, size_t n, bool mirror)
+{
+    if (n >= z->source_count) return PICK_END;
+    const struct stream *s = state_stream_by_id(z->survey.state, z->sources[n].stream);
+    size_t index = z->sources[n].index;
+    if (s == NULL || index >= stream_source_count(s)) return PICK_SKIP;
+    if (mirror != (s->config.mirror_count != 0)) return PICK_SKIP;
+    struct stream_source_info info = copy_info(s->engine, index);
+    label_stream(z, s);
+    label_text(z, mirror ? "mirror_name" : "source_name", info.config->name);
+    if (!mirror) put(&z->labels, ",source_index=\"%zu\"", index);
+    z->in.values[0] = (double)info.lag;
+    return PICK_SAMPLE;
+}
+
+static enum pick pick_mirror(struct metrics *z, size_t n)
+{
+    return pick_copy(z, n, true);
+}
+
+static enum pick pick_source(struct metrics *z, size_t n)
+{
+    return pick_copy(z, n, false);
+}
+
+static enum pick pick_consumer(struct metrics *z, size_t n)
+{
+    if (n >= z->consumer_count) return PICK_END;
+    const struct consumer *c = state_consumer_by_id(z->survey.state, z->consumers[n]);
+    if (c == NULL) return PICK_SKIP;
+    z->in.consumer = c;
+    label_stream(z, c->stream);
+    label_text(z, "consumer_name", c->name);
+    label(z, "is_consumer_leader", leads_text(z));
+    return PICK_SAMPLE;
+}
+
+static enum pick pick(struct metrics *z, enum metric_scope scope, size_t n)
+{
+    static enum pick (*const picks[])(struct metrics *z, size_t n) = {
+        [SCOPE_PROCESS] = pick_process,     [SCOPE_NODE] = pick_node,
+        [SCOPE_BUILD] = pick_build,         [SCOPE_ROLE] = pick_role,
+        [SCOPE_FOLLOWER] = pick_follower,   [SCOPE_CERTIFICATE] = pick_certificate,
+        [SCOPE_CONDITION] = pick_condition, [SCOPE_ACCOUNT] = pick_account,
+        [SCOPE_STREAM] = pick_stream,       [SCOPE_MIRROR] = pick_mirror,
+        [SCOPE_SOURCE] = pick_source,       [SCOPE_CONSUMER] = pick_consumer,
     };
-    asset_labels(m, s, NULL, labels, sizeof labels);
-    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
-        put(w, "nats_stream_%s{%s} %" PRIu64 "\n", rows[i].name, labels, rows[i].value);
-    }
-    put(w, "nats_stream_limit_messages{%s} %" PRId64 "\n", labels, s->config.max_msgs);
-    put(w, "nats_stream_limit_bytes{%s} %" PRId64 "\n", labels, s->config.max_bytes);
-    put(w, "nats_gannet_stream_duplicates{%s} %" PRIu64 "\n", labels, s->duplicates);
+    static const struct account no_account;
+    static const struct stream no_stream;
+    static const struct consumer no_consumer;
+    z->in.account = &no_account;
+    z->in.stream = &no_stream;
+    z->in.consumer = &no_consumer;
+    z->labels.bytes = 0;
+    return picks[scope](z, n);
 }
 
-static void put_consumer(const struct monitor *m, struct writer *w, const struct consumer *c)
+/* ---- samples ---- */
+
+static const char *prefix_of(const struct metrics *z, const struct metric *metric)
 {
-    char labels[2000];
-    const struct {
-        const char *name;
-        uint64_t value;
-    } rows[] = {
-        {"delivered_consumer_seq", c->delivered.cseq},
-        {"delivered_stream_seq", c->delivered.sseq},
-        {"ack_floor_consumer_seq", c->ack_floor.cseq},
-        {"ack_floor_stream_seq", c->ack_floor.sseq},
-        {"num_ack_pending", c->pending_count},
-        {"num_redelivered", c->redelivered},
-        {"num_pending", c->num_pending},
-    };
-    asset_labels(m, c->stream, c, labels, sizeof labels);
-    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
-        put(w, "nats_consumer_%s{%s} %" PRIu64 "\n", rows[i].name, labels, rows[i].value);
-    }
-    /* What a group got more than once, and what became of it; since this node started. */
-    put(w, "nats_gannet_consumer_redelivered{%s} %" PRIu64 "\n", labels, c->counted.redelivered);
-    put(w, "nats_gannet_consumer_acks_after_redelivery{%s} %" PRIu64 "\n", labels,
-        c->counted.acked_again);
-    put(w, "nats_gannet_consumer_acks_late{%s} %" PRIu64 "\n", labels, c->counted.acks_late);
+    return z->alias ? metric->alias : "nats_";
 }
 
-static void put_assets(struct monitor *m, struct writer *w)
+/* Writes a sample up to its last label. */
+static void
+begin_sample(const struct metrics *z, const struct metric *metric, const char *suffix, struct writer *w)
 {
-    uint64_t streams = 0, consumers = 0, msgs = 0, bytes = 0, memory = 0, storage = 0;
-    struct account *a = NULL;
-    if (m->parts->state == NULL || m->parts->group == NULL) return;
-    while ((a = accounts_next(m->o->accounts, a)) != NULL) {
-        struct stream *s;
-        struct state_account_counts n = state_account_counts(m->parts->state, text_of(a->name));
-        memory += n.memory_bytes;
-        storage += n.storage_bytes;
-        if (!a->jetstream) continue;
-        put(w, "nats_account_memory_used{account=\"%s\"} %" PRIu64 "\n", a->name, n.memory_bytes);
-        put(w, "nats_account_storage_used{account=\"%s\"} %" PRIu64 "\n", a->name, n.storage_bytes);
-        put(w, "nats_account_max_memory{account=\"%s\"} %" PRId64 "\n", a->name, a->max_memory);
-        put(w, "nats_account_max_storage{account=\"%s\"} %" PRId64 "\n", a->name, a->max_storage);
-        for (size_t i = 0; (s = state_stream_nth(m->parts->state, text_of(a->name), i)) != NULL;
-             i++) {
-            struct store_counts counts = stream_counts(s);
-            msgs += counts.msgs;
-            bytes += counts.bytes;
-            if (streams++ < METRICS_ASSETS_MAX) put_stream(m, w, s);
-            LIST_FOREACH (at, &s->consumer_list) {
-                if (consumers++ >= METRICS_ASSETS_MAX) continue;
-                put_consumer(m, w, CONTAINER_OF(at, struct consumer, in_stream));
-            }
-        }
-    }
-    const struct {
-        const char *name;
-        double value;
-    } rows[] = {
-        {"varz_jetstream_stats_memory", (double)memory},
-        {"varz_jetstream_stats_storage", (double)storage},
-        {"server_total_streams", (double)streams},
-        {"server_total_consumers", (double)consumers},
-        {"server_total_messages", (double)msgs},
-        {"server_total_message_bytes", (double)bytes},
-        {"server_max_memory", (double)m->o->js_max_memory},
-        {"server_max_storage", (double)m->o->js_max_file},
-        {"gannet_metrics_streams_left_out",
-         streams > METRICS_ASSETS_MAX ? (double)(streams - METRICS_ASSETS_MAX) : 0},
-        {"gannet_metrics_consumers_left_out",
-         consumers > METRICS_ASSETS_MAX ? (double)(consumers - METRICS_ASSETS_MAX) : 0},
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
-        put_value(w, m, rows[i].name, rows[i].value);
+    put(w, "%s%s%s{", prefix_of(z, metric), metric->name, suffix);
+    writer_put(w, z->labels.base, z->labels.bytes);
 }
 
-void metrics_text(struct monitor *m, struct writer *w)
+static void put_histogram(const struct metrics *z, const struct metric *metric, struct writer *w)
 {
-    put_server(m, w);
-    put_group(m, w);
-    put_turns(m, w);
-    put_certificates(m, w);
-    put_assets(m, w);
+    static const uint64_t bounds_us[] = {100,   250,   500,    1000,   2500,   5000,    10000,
+                                         25000, 50000, 100000, 250000, 500000, 1000000, 5000000};
+    const struct stats_histogram *h = metric->histogram;
+    for (size_t i = 0; i < ARRAY_COUNT(bounds_us); i++) {
+        begin_sample(z, metric, "_bucket", w);
+        put(w, ",le=\"%g\"} %" PRIu64 "\n", (double)bounds_us[i] / 1e6,
+            stats_at_most(h, bounds_us[i] * NS_PER_US));
+    }
+    begin_sample(z, metric, "_bucket", w);
+    put(w, ",le=\"+Inf\"} %" PRIu64 "\n", h->count);
+    begin_sample(z, metric, "_sum", w);
+    put(w, "} %.9f\n", (double)h->sum / 1e9);
+    begin_sample(z, metric, "_count", w);
+    put(w, "} %" PRIu64 "\n", h->count);
+}
+
+static void put_sample(const struct metrics *z, const struct metric *metric, struct writer *w)
+{
+    if (metric->histogram != NULL) put_histogram(z, metric, w);
+    if (isnan(metric->value)) return;
+    begin_sample(z, metric, "", w);
+    if (metric->value == floor(metric->value)) {
+        put(w, "} %.0f\n", metric->value);
+    } else {
+        put(w, "} %.9g\n", metric->value);
+    }
+}
+
+static void put_head(const struct metrics *z, const struct metric *metric, struct writer *w)
+{
+    const char *prefix = prefix_of(z, metric);
+    if (z->alias) {
+        put(w, "# HELP %s%s The same as nats_%s.\n", prefix, metric->name, metric->name);
+    } else {
+        put(w, "# HELP %s%s %s\n", prefix, metric->name, metric->help);
+    }
+    put(w, "# TYPE %s%s %s\n", prefix, metric->name, metric->type);
+}
+
+/* Returns false after the last sample of the last metric. */
+static bool write_one(struct metrics *z, struct writer *w)
+{
+    const struct metric_group *group = &metric_table_groups[z->group];
+    struct metric rows[METRIC_ROWS_MAX];
+    enum pick picked = pick(z, group->scope, z->sample++);
+    size_t row_count = group->rows(&z->in, rows);
+    const struct metric *metric = &rows[z->row];
+    if (z->sample == 1) put_head(z, metric, w);
+    if (picked == PICK_SAMPLE) put_sample(z, metric, w);
+    if (picked != PICK_END) return true;
+    z->sample = 0;
+    z->alias = !z->alias && metric->alias != NULL;
+    if (z->alias || ++z->row < row_count) return true;
+    z->row = 0;
+    return ++z->group < metric_table_group_count;
+}
+
+/* ---- the survey ---- */
+
+static void note_account(struct metrics *z, struct account *a)
+{
+    struct state_account_counts n = state_account_counts(z->survey.state, text_of(a->name));
+    z->accounts = check_realloc(z->accounts, (z->account_count + 1) * sizeof(struct account *));
+    z->accounts[z->account_count++] = a;
+    z->in.memory_bytes += n.memory_bytes;
+    z->in.storage_bytes += n.storage_bytes;
+}
+
+static void note_stream(struct metrics *z, const struct stream *s)
+{
+    if (z->stream_count == ASSETS_MAX) {
+        z->in.streams_left_out++;
+        return;
+    }
+    z->streams[z->stream_count++] = s->id;
+    for (uint32_t i = 0; i < stream_source_count(s) && z->source_count < ASSETS_MAX; i++) {
+        z->sources[z->source_count++] = (struct noted_source){.stream = s->id, .index = i};
+    }
+}
+
+static void survey_one(struct metrics *z)
+{
+    struct survey_item item;
+    z->surveyed = !survey_next(&z->survey, &item);
+    if (z->surveyed) {
+        roster_read(z->in.m, &z->roster);
+        survey_finish(&z->survey, z->in.m, &z->roster);
+    } else if (item.account != NULL) {
+        note_account(z, item.account);
+    } else if (item.stream != NULL) {
+        note_stream(z, item.stream);
+    } else if (z->consumer_count < ASSETS_MAX) {
+        z->consumers[z->consumer_count++] = item.consumer->id;
+    } else {
+        z->in.consumers_left_out++;
+    }
+}
+
+static bool metrics_step(struct answer_rest *rest, struct json_out *j)
+{
+    struct metrics *z = CONTAINER_OF(rest, struct metrics, rest);
+    if (z->surveyed) return write_one(z, j->w);
+    survey_one(z);
+    return true;
+}
+
+static void metrics_free(struct answer_rest *rest)
+{
+    struct metrics *z = CONTAINER_OF(rest, struct metrics, rest);
+    survey_close(&z->survey);
+    writer_free(&z->labels);
+    free(z->accounts);
+    free(z);
+}
+
+int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
+{
+    struct metrics *z = check_alloc(sizeof *z);
+    (void)j;
+    z->rest = (struct answer_rest){.step = metrics_step, .free = metrics_free};
+    z->in = (struct metric_input){.m = m, .survey = &z->survey, .roster = &z->roster};
+    survey_init(&z->survey, m);
+    writer_init(&z->labels, 512);
+    q->rest = &z->rest;
+    return 200;
 }

@@ -6,11 +6,15 @@
 #include "broker/broker.h"
 #include "broker/client/listener.h"
 #include "broker/js/engine.h"
+#include "broker/monitor/answer.h"
 #include "broker/monitor/current.h"
 #include "store/base/json_out.h"
 
 #define MONITOR_CONNS_MAX 1024 /* of one page of /connz, as in nats-server */
 #define MONITOR_PARAMS_MAX 24
+#define MONITOR_CERTIFICATES_MAX 4
+
+struct conn_sub;
 
 /* Where the numbers come from. state, group, cluster, engine may be NULL. */
 struct monitor {
@@ -28,7 +32,19 @@ struct monitor {
     uint64_t cpu_wall_ns, cpu_used_ns; /* of the last look, see process_cpu */
     double cpu;
     struct current current;
+    /* Set by monitor_start. */
+    struct answer_queue answers;
+    struct vitals *vitals;
+    struct reports *reports;
 };
+
+/* Starts sampling this node and reporting to its peers. The fields up to config_ns are set. */
+void monitor_start(struct monitor *m);
+/* The HTTP ports and the system services are closed before. */
+void monitor_stop(struct monitor *m);
+/* Records that a backup of the whole cluster has just completed. Call it on any one node: the
+ * others learn of it within a second, and each keeps the time in its store directory. */
+void monitor_backup_completed(struct monitor *m);
 
 /* Parameters of one request, from a URL's query or a JSON body. Texts are decoded and end in NUL.
  */
@@ -40,6 +56,8 @@ struct monitor_query {
     size_t count;
     bool bad;        /* something could not be read: 400 */
     char error[256]; /* set by an endpoint that answers 400 or more */
+    /* Set by an endpoint that answers 200 and has more to write. The query outlives it. */
+    struct answer_rest *rest;
 };
 void monitor_query_url(struct monitor_query *q, struct text query);
 /* Options of a $SYS request: names are changed to those of the URL. False: not a JSON object. */
@@ -55,7 +73,8 @@ bool monitor_query_flag(struct monitor_query *q, const char *name);
 uint64_t monitor_query_number(struct monitor_query *q, const char *name, uint64_t absent);
 
 /* Members go into the object that the caller has opened. Returns the HTTP status; from 400 on
- * q->error says why, and what was written is thrown away. */
+ * q->error says why, and what was written is thrown away. An endpoint that answers with text gets
+ * no open object and writes to j->w. */
 typedef int (*monitor_endpoint)(struct monitor *m, struct monitor_query *q, struct json_out *j);
 
 int varz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
@@ -74,6 +93,12 @@ int jsz_account(struct monitor *m, struct monitor_query *q, struct json_out *j);
 bool accountz_has_stats(struct monitor *m, struct monitor_query *q);
 int jsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int raftz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int raftz_queues(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int process_expvarz(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int process_profilez(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int statusz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int page_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_live(struct monitor *m, struct monitor_query *q, struct json_out *j);
 /* Do clients get in? */
@@ -93,24 +118,45 @@ void monitor_js_config(struct monitor *m, struct json_out *j, const char *key);
 void monitor_js_stats(struct monitor *m, struct json_out *j);
 /* peers: with a list of the other members. */
 void monitor_js_meta(struct monitor *m, struct json_out *j, const char *key, bool peers);
+/* Writes the array "replicas" with each member's lag. */
+void monitor_js_replicas(struct monitor *m, struct json_out *j);
+/* Returns the next account that has JetStream, or NULL. `at` is NULL for the first. */
+struct account *monitor_js_account_next(struct accounts *accounts, struct account *at);
+/* Returns the number of peers that are connected. */
+uint64_t monitor_routes_up(const struct monitor *m);
+/* Fills `out` with the listeners' certificates that expire, and returns their number. */
+size_t monitor_certificates(const struct broker_options *o,
+                            const struct tls_conf *out[MONITOR_CERTIFICATES_MAX]);
+/* Writes an object with the members "msgs" and "bytes". */
+void monitor_traffic(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes);
+/* Writes an account's connections and traffic as members of the open object. */
+void accountz_write_stats(const struct account *a, struct json_out *j);
+/* Writes the member "statsz". */
+void statsz_write(struct monitor *m, struct json_out *j);
+/* Writes one subscription as an element of an array. */
+void subsz_write_sub(const struct conn_sub *s, struct json_out *j);
 
-/* Row of a path; NULL: none. */
+enum monitor_format {
+    MONITOR_JSON,
+    MONITOR_HEALTH, /* JSON on one line, which is sent with an error status too. */
+    MONITOR_METRICS,
+    MONITOR_HTML,
+};
+/* Whether the debug port of `gannet server` has the endpoint too. */
+enum monitor_debug { DEBUG_ABSENT, DEBUG_PUBLIC, DEBUG_TOKEN };
 struct monitor_row {
-    const char *path;
-    monitor_endpoint answer; /* NULL: text, see page and metrics */
-    void (*text)(struct monitor *m, struct writer *w);
-    const char *content_type;
-    bool compact;    /* not indented */
-    const char *sys; /* X of $SYS.REQ.SERVER.PING.X; NULL: not there */
+    const char *path; /* NULL: not served over HTTP. */
+    monitor_endpoint answer;
+    enum monitor_format format;
+    enum monitor_debug debug;
+    const char *sys; /* X of $SYS.REQ.SERVER.PING.X; NULL: not served there. */
 };
 extern const struct monitor_row monitor_rows[];
 extern const size_t monitor_row_count;
 const struct monitor_row *monitor_find(struct text path);
 const struct monitor_row *monitor_find_sys(struct text x);
-
-/* metrics.c, page.c */
-void metrics_text(struct monitor *m, struct writer *w);
-void page_text(struct monitor *m, struct writer *w);
+/* Returns true if this node's HTTP port has the endpoint. */
+bool monitor_serves(const struct monitor *m, const struct monitor_row *row);
 
 /* process.c: this process, from /proc. */
 uint64_t process_rss_bytes(void);

@@ -1,4 +1,5 @@
-#include <fcntl.h>
+/* process.c - this process, as the kernel sees it. */
+#include <errno.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -41,4 +42,29 @@ double process_cpu(struct monitor *m)
 int process_cores(void)
 {
     return (int)sysconf(_SC_NPROCESSORS_ONLN);
+}
+
+/* The arguments are left out, since they may hold a password. Of Go's memory figures only the
+ * memory taken from the system has a counterpart. */
+int process_expvarz(struct monitor *m, struct monitor_query *q, struct json_out *j)
+{
+    (void)m;
+    (void)q;
+    json_out_object(j, "memstats");
+    json_out_u64(j, "Sys", process_rss_bytes());
+    json_out_object_end(j);
+    json_out_array(j, "cmdline");
+    json_out_string(j, NULL, program_invocation_name);
+    json_out_array_end(j);
+    return 200;
+}
+
+/* Answers as nats-server does for a profile that it doesn't have. */
+int process_profilez(struct monitor *m, struct monitor_query *q, struct json_out *j)
+{
+    (void)m;
+    (void)q;
+    json_out_null(j, "profile");
+    json_out_string(j, "error", "Gannet is written in C and has no Go profiles; use perf");
+    return 200;
 }

@@ -91,3 +91,22 @@ int raftz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
     json_out_object_end(j);
     return 200;
 }
+
+/* Gannet has one queue that nats-server's tools can count in entries: those committed and not yet
+ * applied. As there, an empty queue is listed only on request. */
+int raftz_queues(struct monitor *m, struct monitor_query *q, struct json_out *j)
+{
+    static const char name[] = "RAFT _meta_ committedEntry";
+    const struct group *g = m->parts->group;
+    const char *filter = monitor_query_text(q, "queues");
+    bool all = monitor_query_flag(q, "all");
+    if (filter[0] == '\0') filter = monitor_query_text(q, "filter");
+    if (g == NULL || strstr(name, filter) == NULL) return 200;
+    log_index committed = group_committed(g);
+    uint64_t pending = committed > group_applied(g) ? committed - group_applied(g) : 0;
+    if (pending == 0 && !all) return 200;
+    json_out_object(j, name);
+    json_out_u64(j, "pending", pending);
+    json_out_object_end(j);
+    return 200;
+}

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/monitor/monitor.h"
+#include "broker/monitor/status/reports.h"
 
 static void write_address(const char *remote, struct json_out *j)
 {
@@ -25,14 +26,16 @@ static void write_times(struct monitor *m, uint64_t open_ns, uint64_t silent_ns,
     json_out_string(j, "idle", text);
 }
 
-/* One for the two links of a peer. Messages: frames, whatever they carry. */
+/* Writes one route for the two links to a peer. Every frame counts as a message. The server id, the
+ * round-trip time and the subscriptions of the peer's clients come from its report. */
 static void
 write_route(struct monitor *m, struct cluster_peer *p, uint64_t rid, struct json_out *j)
 {
     struct cluster_links links = cluster_links(p);
+    const struct report *report = reports_of(m->reports, p->id);
     json_out_object(j, NULL);
     json_out_u64(j, "rid", rid);
-    json_out_string(j, "remote_id", p->name);
+    json_out_string(j, "remote_id", report != NULL ? report->server_id : p->name);
     json_out_string(j, "remote_name", p->name);
     json_out_bool(j, "did_solicit", links.dialed);
     json_out_bool(j, "is_configured", true);
@@ -46,25 +49,25 @@ write_route(struct monitor *m, struct cluster_peer *p, uint64_t rid, struct json
     json_out_u64(j, "out_msgs", links.out_frames);
     json_out_u64(j, "in_bytes", links.in_bytes);
     json_out_u64(j, "out_bytes", links.out_bytes);
-    json_out_u64(j, "subscriptions", 0);
+    json_out_u64(j, "subscriptions", report != NULL ? report->figures[VITAL_SUBSCRIPTIONS] : 0);
+    if (report != NULL && report->rtt_ns != 0) {
+        char rtt[32];
+        monitor_duration(report->rtt_ns, rtt, sizeof rtt);
+        json_out_string(j, "rtt", rtt);
+    }
     json_out_object_end(j);
 }
 
 int routez_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
     (void)q;
-    uint64_t count = 0;
-    struct cluster_peer *p = NULL;
-    while (m->parts->cluster != NULL && (p = cluster_peer_next(m->parts->cluster, p)) != NULL) {
-        count += p->up;
-    }
     json_out_string(j, "server_id", m->o->server_id);
     json_out_string(j, "server_name", m->o->server_name);
     monitor_member_now(m, j, "now");
-    json_out_u64(j, "num_routes", count);
+    json_out_u64(j, "num_routes", monitor_routes_up(m));
     json_out_array(j, "routes");
     uint64_t rid = 0;
-    p = NULL;
+    struct cluster_peer *p = NULL;
     while (m->parts->cluster != NULL && (p = cluster_peer_next(m->parts->cluster, p)) != NULL) {
         if (p->up) write_route(m, p, ++rid, j);
     }

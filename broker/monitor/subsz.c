@@ -1,69 +1,68 @@
-/* /subsz: how the subject index does, and its subscriptions. */
+/* subsz.c - /subsz: figures of the subject index, and one page of the clients' subscriptions. */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/client/conn.h"
 #include "broker/core/subject.h"
+#include "broker/monitor/conn_walk.h"
 #include "broker/monitor/monitor.h"
 
 struct subsz {
-    struct sub **subs;
-    size_t count, max;
-    struct text test; /* only what matches this literal subject; empty: all */
+    struct answer_rest rest;
+    struct conn_walk walk;
+    const char *account; /* "": all accounts. */
+    struct text test;    /* Only subscriptions that match this literal subject; empty: all. */
+    uint64_t offset, limit, total;
 };
 
-static void gather(void *ctx, struct sub *s)
-{
-    struct subsz *z = ctx;
-    if (s->kind != SUB_CLIENT) return;
-    if (z->test.bytes != 0 && !subject_match(s->subject, z->test)) return;
-    if (z->count == z->max) {
-        z->max = z->max == 0 ? 256 : z->max * 2;
-        z->subs = check_realloc(z->subs, z->max * sizeof(struct sub *));
-    }
-    z->subs[z->count++] = s;
-}
-
-static void gather_accounts(struct monitor *m, struct monitor_query *q, struct subsz *z)
-{
-    const char *name = monitor_query_text(q, "acc");
-    if (name[0] != '\0') {
-        struct account *only = accounts_get(m->o->accounts, text_of(name));
-        if (only != NULL) router_subs_each(m->router, only, gather, z);
-        return;
-    }
-    struct account *a = NULL;
-    while ((a = accounts_next(m->o->accounts, a)) != NULL)
-        router_subs_each(m->router, a, gather, z);
-}
-
-static void write_sub(const struct sub *s, struct json_out *j)
+void subsz_write_sub(const struct conn_sub *s, struct json_out *j)
 {
     json_out_object(j, NULL);
-    json_out_string(j, "account", s->account->name);
-    json_out_text(j, "subject", s->subject);
-    if (s->queue.bytes != 0) json_out_text(j, "qgroup", s->queue);
-    if (s->conn != NULL) json_out_text(j, "sid", ((const struct conn_sub *)(const void *)s)->sid);
-    json_out_u64(j, "msgs", s->sid_msgs);
-    if (s->max_msgs != 0) json_out_u64(j, "max", s->max_msgs);
-    if (s->conn != NULL) json_out_u64(j, "cid", s->conn->cid);
+    json_out_string(j, "account", s->sub.account->name);
+    json_out_text(j, "subject", s->sub.subject);
+    if (s->sub.queue.bytes != 0) json_out_text(j, "qgroup", s->sub.queue);
+    json_out_text(j, "sid", s->sid);
+    json_out_u64(j, "msgs", s->sub.sid_msgs);
+    if (s->sub.max_msgs != 0) json_out_u64(j, "max", s->sub.max_msgs);
+    json_out_u64(j, "cid", s->sub.conn->cid);
     json_out_object_end(j);
 }
 
-int subsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
+static bool account_wanted(const struct subsz *z, const struct conn *c)
 {
-    struct subsz z = {.test = text_of(monitor_query_text(q, "test"))};
-    uint64_t offset = monitor_query_number(q, "offset", 0);
-    uint64_t limit = monitor_query_number(q, "limit", MONITOR_CONNS_MAX);
-    bool list = monitor_query_flag(q, "subs");
-    struct router_stats r;
-    if (limit == 0) limit = MONITOR_CONNS_MAX;
-    if (z.test.bytes != 0 && !subject_valid_literal(z.test)) {
-        (void)snprintf(q->error, sizeof q->error,
-                       "invalid test subject, must be publish subject: %.100s", z.test.at);
-        return 400;
+    if (z->account[0] == '\0') return true;
+    return c->account != NULL && strcmp(c->account->name, z->account) == 0;
+}
+
+static bool subsz_step(struct answer_rest *rest, struct json_out *j)
+{
+    struct subsz *z = CONTAINER_OF(rest, struct subsz, rest);
+    const struct conn_sub *s = conn_walk_sub(&z->walk);
+    if (s != NULL) {
+        if (z->test.bytes != 0 && !subject_match(s->sub.subject, z->test)) return true;
+        if (z->total >= z->offset && z->total - z->offset < z->limit) subsz_write_sub(s, j);
+        z->total++;
+        return true;
     }
-    if (q->bad) return 400;
+    const struct conn *c = conn_walk_next(&z->walk);
+    if (c != NULL) {
+        if (account_wanted(z, c)) conn_walk_subs(&z->walk, c);
+        return true;
+    }
+    json_out_array_end(j);
+    json_out_u64(j, "total", z->total);
+    return false;
+}
+
+static void subsz_free(struct answer_rest *rest)
+{
+    struct subsz *z = CONTAINER_OF(rest, struct subsz, rest);
+    conn_walk_close(&z->walk);
+    free(z);
+}
+
+static void write_index(struct monitor *m, struct json_out *j)
+{
+    struct router_stats r;
     router_stats(m->router, &r);
     json_out_string(j, "server_id", m->o->server_id);
     monitor_member_now(m, j, "now");
@@ -76,17 +75,34 @@ int subsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
                     r.matches == 0 ? 0 : (double)r.cache_hits / (double)r.matches);
     json_out_u64(j, "max_fanout", r.max_fanout);
     json_out_double(j, "avg_fanout", r.avg_fanout);
-    if (list) gather_accounts(m, q, &z);
-    size_t from = offset < z.count ? (size_t)offset : z.count;
-    size_t page = limit < z.count - from ? (size_t)limit : z.count - from;
-    json_out_u64(j, "total", z.count);
+}
+
+int subsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
+{
+    struct text test = text_of(monitor_query_text(q, "test"));
+    uint64_t offset = monitor_query_number(q, "offset", 0);
+    uint64_t limit = monitor_query_number(q, "limit", MONITOR_CONNS_MAX);
+    bool list = monitor_query_flag(q, "subs");
+    if (limit == 0) limit = MONITOR_CONNS_MAX;
+    if (test.bytes != 0 && !subject_valid_literal(test)) {
+        (void)snprintf(q->error, sizeof q->error,
+                       "invalid test subject, must be publish subject: %.100s", test.at);
+        return 400;
+    }
+    if (q->bad) return 400;
+    write_index(m, j);
+    if (!list) json_out_u64(j, "total", 0);
     json_out_u64(j, "offset", offset);
     json_out_u64(j, "limit", limit);
     if (!list) return 200;
+    struct subsz *z = check_alloc(sizeof *z);
+    *z = (struct subsz){.rest = {.step = subsz_step, .free = subsz_free},
+                        .account = monitor_query_text(q, "acc"),
+                        .test = test,
+                        .offset = offset,
+                        .limit = limit};
+    conn_walk_init(&z->walk, m->listener, &z->rest.work);
     json_out_array(j, "subscriptions_list");
-    for (size_t i = 0; i < page; i++)
-        write_sub(z.subs[from + i], j);
-    json_out_array_end(j);
-    free(z.subs);
+    q->rest = &z->rest;
     return 200;
 }

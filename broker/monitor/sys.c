@@ -1,6 +1,5 @@
-/* Requests: the deliver functions below answer at once, in the requester's account. PING forms are
- * answered by every node, so they are told to peers (SUB_SYSTEM); USER.INFO is about a connection
- * of this node. */
+/* sys.c - see sys.h. Every node answers the PING forms, so peers learn of those subscriptions
+ * (SUB_SYSTEM). USER.INFO is about a connection of this node. */
 #include "broker/monitor/sys.h"
 
 #include <stdio.h>
@@ -10,9 +9,11 @@
 
 #include "broker/client/conn.h"
 #include "broker/core/subject.h"
+#include "broker/monitor/sys_reply.h"
 
 #define SYS_STATSZ_NS (10 * NS_PER_S)
 #define SYS_SUBJECT_BYTES 400
+#define SYS_CONNS_EVENT "io.nats.server.advisory.v1.account_connections"
 
 struct sys_row {
     const char *subject; /* %s: this server's id */
@@ -48,6 +49,9 @@ struct sys {
     struct env_timer statsz, reload;
     char reload_reply[SYS_SUBJECT_BYTES]; /* who asked for a reload; empty: nobody */
     uint64_t seq;
+    struct sys_replies replies;
+    struct map changed; /* Accounts whose number of clients has changed, by address. */
+    struct env_timer changes;
 };
 
 /* ---- answers ---- */
@@ -87,109 +91,6 @@ publish(struct sys *s, struct account *account, struct text subject, const struc
     const struct message out = {
         .account = account, .subject = subject, .body = writer_all(w), .answer = true};
     (void)router_publish(s->m->router, &out);
-}
-
-static void write_error(struct json_out *j, int code, const char *text)
-{
-    json_out_object(j, "error");
-    json_out_i64(j, "code", code);
-    json_out_string(j, "description", text);
-    json_out_object_end(j);
-}
-
-/* The endpoint writes into a buffer of its own: an error throws it away. */
-static void
-write_data(struct sys *s, monitor_endpoint answer, struct monitor_query *q, struct json_out *j)
-{
-    struct writer w;
-    struct json_out data;
-    writer_init(&w, KIB(4));
-    json_out_init(&data, &w, false);
-    json_out_object(&data, NULL);
-    int status = answer(s->m, q, &data);
-    json_out_object_end(&data);
-    if (status == 200 || q->error[0] == '\0') {
-        json_out_raw(j, "data", writer_all(&w));
-    } else {
-        write_error(j, status, q->error);
-    }
-    writer_free(&w);
-}
-
-static void write_traffic(struct json_out *j, const char *key, uint64_t msgs, uint64_t bytes)
-{
-    json_out_object(j, key);
-    json_out_u64(j, "msgs", msgs);
-    json_out_u64(j, "bytes", bytes);
-    json_out_object_end(j);
-}
-
-static void write_statsz_routes(struct sys *s, struct json_out *j)
-{
-    struct cluster *c = s->m->parts->cluster;
-    struct cluster_peer *p = NULL;
-    uint64_t rid = 0, up = 1;
-    json_out_array(j, "routes");
-    while (c != NULL && (p = cluster_peer_next(c, p)) != NULL) {
-        if (!p->up) continue;
-        up++;
-        json_out_object(j, NULL);
-        json_out_u64(j, "rid", ++rid);
-        json_out_string(j, "name", p->name);
-        struct cluster_links links = cluster_links(p);
-        write_traffic(j, "sent", links.out_frames, links.out_bytes);
-        write_traffic(j, "received", links.in_frames, links.in_bytes);
-        json_out_u64(j, "pending", cluster_queued(c, p->id, CLUSTER_DATA));
-        json_out_object_end(j);
-    }
-    json_out_array_end(j);
-    json_out_u64(j, "active_servers", up);
-}
-
-static void write_statsz_js(struct sys *s, struct json_out *j)
-{
-    if (s->m->engine == NULL) return;
-    json_out_object(j, "jetstream");
-    monitor_js_config(s->m, j, "config");
-    json_out_object(j, "stats");
-    monitor_js_stats(s->m, j);
-    json_out_object_end(j);
-    /* Who adds up what all nodes say counts each member once. */
-    if (s->m->parts->cluster != NULL)
-        monitor_js_meta(s->m, j, "meta", group_leads(s->m->parts->group));
-    json_out_object_end(j);
-}
-
-static void write_statsz(struct sys *s, struct json_out *j)
-{
-    struct monitor *m = s->m;
-    const struct listener_stats *l = &m->listener->stats;
-    struct router_stats r;
-    struct account *a = NULL;
-    uint64_t active = 0;
-    router_stats(m->router, &r);
-    while ((a = accounts_next(m->o->accounts, a)) != NULL)
-        active += a->conns != 0;
-    json_out_object(j, "statsz");
-    json_out_time(j, "start", m->start_ns);
-    json_out_u64(j, "mem", process_rss_bytes());
-    json_out_i64(j, "cores", process_cores());
-    json_out_i64(j, "gomaxprocs", process_cores());
-    json_out_double(j, "cpu", process_cpu(m));
-    json_out_u64(j, "connections", m->listener->conn_count);
-    json_out_u64(j, "total_connections", l->total_conns);
-    json_out_u64(j, "active_accounts", active);
-    json_out_u64(j, "subscriptions", r.subs);
-    write_traffic(j, "sent", l->out_msgs, l->out_bytes);
-    write_traffic(j, "received", l->in_msgs, l->in_bytes);
-    write_traffic(j, "sent_to_clients", l->out_msgs, l->out_bytes);
-    write_traffic(j, "received_from_clients", l->in_msgs, l->in_bytes);
-    json_out_u64(j, "slow_consumers", l->slow_consumers);
-    json_out_u64(j, "stale_connections", l->stale_conns);
-    json_out_u64(j, "stalled_clients", l->stalls);
-    write_statsz_routes(s, j);
-    write_statsz_js(s, j);
-    json_out_object_end(j);
 }
 
 /* ---- whom a request is for ---- */
@@ -270,7 +171,7 @@ static void on_reload(struct env_timer *t)
     json_out_init(&j, &w, false);
     json_out_object(&j, NULL);
     sys_server(s, &j);
-    if (rc != 0) write_error(&j, 500, why);
+    if (rc != 0) sys_reply_error(&j, 500, why);
     json_out_object_end(&j);
     publish(s, s->account, text_of(s->reload_reply), &w);
     writer_free(&w);
@@ -302,57 +203,57 @@ static const struct order_row *find_order(struct text subject)
 
 /* ---- $SYS.REQ.SERVER ---- */
 
-/* False: it is answered later. */
-static bool
-answer_server(struct sys *s, const struct message *m, struct monitor_query *q, struct json_out *j)
+static void answer_server(struct sys *s, const struct message *m, struct sys_reply *r)
 {
+    struct json_out *j = &r->answer.json;
     struct text what = subject_token_at(m->subject, 4);
     const struct monitor_row *row = monitor_find_sys(what);
     const struct order_row *order = find_order(m->subject);
     if (text_equal(what, TEXT("IDZ"))) {
         write_identity(s->m->o, j);
-        return true;
+        sys_reply_send(r);
+        return;
     }
-    const char *why = order == NULL ? "" : order->obey(s, m, q);
-    if (why == NULL) return false;
+    const char *why = order == NULL ? "" : order->obey(s, m, &r->query);
+    if (why == NULL) {
+        sys_reply_free(r); /* The order sends its own reply later. */
+        return;
+    }
     sys_server(s, j);
-    if (why[0] != '\0') {
-        write_error(j, 500, why);
-    } else if (what.bytes == 0 || text_equal(what, TEXT("STATSZ"))) {
-        write_statsz(s, j);
-    } else if (row != NULL) {
-        monitor_query_add(q, "status-code", TEXT("1")); /* healthz: HTTP says it elsewhere */
-        write_data(s, row->answer, q, j);
-    } else if (order == NULL) {
-        write_error(j, 404, "unknown request");
+    if (row != NULL) {
+        monitor_query_add(&r->query, "status-code", TEXT("1")); /* For healthz; HTTP has its own. */
+        sys_reply_data(r, row->answer);
+        return;
     }
-    return true;
+    if (why[0] != '\0') {
+        sys_reply_error(j, 500, why);
+    } else if (what.bytes == 0 || text_equal(what, TEXT("STATSZ"))) {
+        statsz_write(s->m, j);
+    } else if (order == NULL) {
+        sys_reply_error(j, 404, "unknown request");
+    }
+    sys_reply_send(r);
+}
+
+static void refuse_json(struct sys *s, struct sys_reply *r)
+{
+    sys_server(s, &r->answer.json);
+    sys_reply_error(&r->answer.json, 400, "invalid JSON");
+    sys_reply_send(r);
 }
 
 static bool on_server(struct sub *sub, const struct message *m)
 {
     struct sys *s = CONTAINER_OF(sub, struct sys_sub, sub)->sys;
-    struct monitor_query *q = check_alloc(sizeof *q);
-    struct writer w;
-    struct json_out j;
-    bool good = monitor_query_json(q, m->body), now = true;
-    if (m->reply.bytes == 0 || (good && !filter_passes(s, q))) {
-        free(q);
-        return true;
-    }
-    writer_init(&w, KIB(4));
-    json_out_init(&j, &w, false);
-    json_out_object(&j, NULL);
-    if (good) {
-        now = answer_server(s, m, q, &j);
+    if (m->reply.bytes == 0) return true;
+    struct sys_reply *r = sys_reply_new(&s->replies, m);
+    if (!monitor_query_json(&r->query, m->body)) {
+        refuse_json(s, r);
+    } else if (filter_passes(s, &r->query)) {
+        answer_server(s, m, r);
     } else {
-        sys_server(s, &j);
-        write_error(&j, 400, "invalid JSON");
+        sys_reply_free(r);
     }
-    json_out_object_end(&j);
-    if (now) publish(s, m->account, m->reply, &w);
-    writer_free(&w);
-    free(q);
     return true;
 }
 
@@ -401,28 +302,21 @@ static void write_event(struct sys *s, const char *type, struct json_out *j)
     monitor_member_now(s->m, j, "timestamp");
 }
 
-static void answer_account(struct sys *s,
-                           const struct account_row *row,
-                           struct monitor_query *q,
-                           const struct message *m)
+static void answer_account(struct sys *s, const struct account_row *row, struct sys_reply *r)
 {
-    struct writer w;
-    struct json_out j;
-    writer_init(&w, KIB(4));
-    json_out_init(&j, &w, false);
-    json_out_object(&j, NULL);
-    if (row->flat) write_event(s, "io.nats.server.advisory.v1.account_connections", &j);
-    sys_server(s, &j);
-    if (q->bad) {
-        write_error(&j, 400, "invalid JSON");
-    } else if (row->flat) {
-        (void)row->answer(s->m, q, &j);
-    } else {
-        write_data(s, row->answer, q, &j);
+    struct json_out *j = &r->answer.json;
+    if (row->flat) write_event(s, SYS_CONNS_EVENT, j);
+    if (r->query.bad) {
+        refuse_json(s, r);
+        return;
     }
-    json_out_object_end(&j);
-    publish(s, m->account, m->reply, &w);
-    writer_free(&w);
+    sys_server(s, j);
+    if (row->flat) {
+        (void)row->answer(s->m, &r->query, j);
+        sys_reply_send(r);
+    } else {
+        sys_reply_data(r, row->answer);
+    }
 }
 
 static bool on_account(struct sub *sub, const struct message *m)
@@ -431,11 +325,15 @@ static bool on_account(struct sub *sub, const struct message *m)
     struct text account = subject_token_at(m->subject, 3);
     const struct account_row *row = account_row(subject_token_at(m->subject, 4));
     if (row == NULL || m->reply.bytes == 0) return false;
-    struct monitor_query *q = check_alloc(sizeof *q);
+    struct sys_reply *r = sys_reply_new(&s->replies, m);
+    struct monitor_query *q = &r->query;
     if (!monitor_query_json(q, m->body)) q->bad = true;
     if (!row->ping || !text_equal(account, TEXT("PING"))) monitor_query_only(q, "acc", account);
-    if (!row->busy || accountz_has_stats(s->m, q)) answer_account(s, row, q, m);
-    free(q);
+    if (!row->busy || accountz_has_stats(s->m, q)) {
+        answer_account(s, row, r);
+    } else {
+        sys_reply_free(r);
+    }
     return true;
 }
 
@@ -538,6 +436,49 @@ static bool heard(struct sys *s, const char *subject)
                                                  (struct text){0}, nodes, 1) != 0;
 }
 
+/* Publishes an account's connections and traffic, under nats-server's new and old subject. */
+static void publish_conns(struct sys *s, const struct account *a)
+{
+    char subjects[2][SYS_SUBJECT_BYTES];
+    (void)snprintf(subjects[0], SYS_SUBJECT_BYTES, "$SYS.ACCOUNT.%s.SERVER.CONNS", a->name);
+    (void)snprintf(subjects[1], SYS_SUBJECT_BYTES, "$SYS.SERVER.ACCOUNT.%s.CONNS", a->name);
+    for (size_t i = 0; i < ARRAY_COUNT(subjects); i++) {
+        struct writer w;
+        struct json_out j;
+        if (!heard(s, subjects[i])) continue;
+        writer_init(&w, KIB(1));
+        json_out_init(&j, &w, false);
+        json_out_object(&j, NULL);
+        write_event(s, SYS_CONNS_EVENT, &j);
+        sys_server(s, &j);
+        accountz_write_stats(a, &j);
+        json_out_object_end(&j);
+        publish(s, s->account, text_of(subjects[i]), &w);
+        writer_free(&w);
+    }
+}
+
+/* The event is published later: a client that is leaving is still counted during its own event. */
+static void note_change(struct sys *s, struct account *a)
+{
+    if (map_get_u64(&s->changed, (uintptr_t)a) != NULL) return;
+    if (s->changed.count == 0) env_timer_start(&s->changes, 0);
+    map_put_u64(&s->changed, (uintptr_t)a, a);
+}
+
+static void on_changes(struct env_timer *t)
+{
+    struct sys *s = CONTAINER_OF(t, struct sys, changes);
+    struct map changed = s->changed; /* Publishing can disconnect clients, which changes the map. */
+    const struct account *a;
+    size_t at = 0;
+    map_init(&s->changed, 0, NULL);
+    while ((a = map_next(&changed, &at)) != NULL) {
+        publish_conns(s, a);
+    }
+    map_free(&changed);
+}
+
 static void on_statsz(struct env_timer *t)
 {
     struct sys *s = CONTAINER_OF(t, struct sys, statsz);
@@ -550,10 +491,14 @@ static void on_statsz(struct env_timer *t)
         json_out_init(&j, &w, false);
         json_out_object(&j, NULL);
         sys_server(s, &j);
-        write_statsz(s, &j);
+        statsz_write(s->m, &j);
         json_out_object_end(&j);
         publish(s, s->account, text_of(subject), &w);
         writer_free(&w);
+    }
+    struct account *a = NULL;
+    while ((a = accounts_next(s->m->o->accounts, a)) != NULL) {
+        if (a->conns != 0) publish_conns(s, a);
     }
     env_timer_start(t, SYS_STATSZ_NS);
 }
@@ -595,6 +540,7 @@ void sys_request_info(struct sys *s, const struct conn *c, bool share, struct wr
 void sys_client_event(struct sys *s, const struct conn *c, bool connected)
 {
     char subject[SYS_SUBJECT_BYTES];
+    if (c->connected) note_change(s, c->account);
     if (c->connected)
         (void)snprintf(subject, sizeof subject, "$SYS.ACCOUNT.%s.%s", c->account->name,
                        connected ? "CONNECT" : "DISCONNECT");
@@ -614,8 +560,8 @@ void sys_client_event(struct sys *s, const struct conn *c, bool connected)
     sys_server(s, &j);
     write_client(s, c, "client", &j);
     if (!connected) {
-        write_traffic(&j, "sent", c->out_msgs, c->out_bytes);
-        write_traffic(&j, "received", c->in_msgs, c->in_bytes);
+        monitor_traffic(&j, "sent", c->out_msgs, c->out_bytes);
+        monitor_traffic(&j, "received", c->in_msgs, c->in_bytes);
         json_out_string(&j, "reason", close_reason_text(c->reason));
     }
     json_out_object_end(&j);
@@ -630,7 +576,11 @@ struct sys *sys_new(struct monitor *m)
     struct sys *s = check_alloc(sizeof *s);
     s->m = m;
     s->account = accounts_system(m->o->accounts);
+    monitor_start(m);
     list_init(&s->users);
+    sys_replies_init(&s->replies, m);
+    map_init(&s->changed, 0, NULL);
+    env_timer_init(m->env, &s->changes, on_changes);
     env_timer_init(m->env, &s->statsz, on_statsz);
     env_timer_init(m->env, &s->reload, on_reload);
     env_timer_start(&s->statsz, SYS_STATSZ_NS);
@@ -658,6 +608,10 @@ void sys_free(struct sys *s)
     struct list_node *at;
     env_timer_stop(&s->statsz);
     env_timer_stop(&s->reload);
+    env_timer_stop(&s->changes);
+    map_free(&s->changed);
+    sys_replies_close(&s->replies);
+    monitor_stop(s->m);
     for (size_t i = 0; i < ARRAY_COUNT(s->subs); i++)
         router_unsubscribe(s->m->router, &s->subs[i].sub);
     while ((at = list_pop_front(&s->users)) != NULL) {

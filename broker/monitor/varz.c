@@ -12,6 +12,8 @@ static void varz_identity(struct monitor *m, struct json_out *j)
     json_out_string(j, "server_name", o->server_name);
     json_out_string(j, "version", o->version);
     json_out_i64(j, "proto", 1);
+    if (o->gannet_version != NULL) json_out_string(j, "gannet_version", o->gannet_version);
+    if (o->git_commit != NULL) json_out_string(j, "git_commit", o->git_commit);
     json_out_string(j, "go", "c17");
     json_out_string(j, "host", o->host);
     json_out_i64(j, "port", m->listener->port);
@@ -122,16 +124,6 @@ static void varz_process(struct monitor *m, struct json_out *j)
     json_out_double(j, "cpu", process_cpu(m));
 }
 
-static uint64_t varz_routes(const struct monitor *m)
-{
-    uint64_t up = 0;
-    struct cluster_peer *p = NULL;
-    while (m->parts->cluster != NULL && (p = cluster_peer_next(m->parts->cluster, p)) != NULL) {
-        up += p->up;
-    }
-    return up;
-}
-
 static void varz_counts(struct monitor *m, struct json_out *j)
 {
     const struct listener_stats *s = &m->listener->stats;
@@ -139,8 +131,8 @@ static void varz_counts(struct monitor *m, struct json_out *j)
     router_stats(m->router, &r);
     json_out_u64(j, "connections", m->listener->conn_count);
     json_out_u64(j, "total_connections", s->total_conns);
-    json_out_u64(j, "routes", varz_routes(m));
-    json_out_u64(j, "remotes", varz_routes(m));
+    json_out_u64(j, "routes", monitor_routes_up(m));
+    json_out_u64(j, "remotes", monitor_routes_up(m));
     json_out_u64(j, "leafnodes", 0);
     json_out_u64(j, "in_msgs", s->in_msgs);
     json_out_u64(j, "out_msgs", s->out_msgs);

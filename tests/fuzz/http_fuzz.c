@@ -40,20 +40,26 @@ ECHO(accountz_answer)
 ECHO(accountz_stats)
 ECHO(jsz_answer)
 ECHO(raftz_answer)
+ECHO(raftz_queues)
+ECHO(process_expvarz)
+ECHO(process_profilez)
+ECHO(statusz_answer)
 ECHO(healthz_answer)
 ECHO(healthz_live)
 ECHO(healthz_accepts)
 ECHO(healthz_ready)
 ECHO(healthz_startup)
 
-void metrics_text(struct monitor *m, struct writer *w)
+int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
     (void)m;
-    writer_put(w, "metrics", 7);
+    (void)q;
+    writer_put(j->w, "metrics", 7);
+    return 200;
 }
-void page_text(struct monitor *m, struct writer *w)
+int page_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    metrics_text(m, w);
+    return metrics_answer(m, q, j);
 }
 void current_stop(struct current *c)
 {

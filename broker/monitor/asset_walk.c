@@ -1,0 +1,74 @@
+/* asset_walk.c - see asset_walk.h. */
+#include "broker/monitor/asset_walk.h"
+
+void asset_walk_init(struct asset_walk *w, struct state *state, const char *account)
+{
+    *w = (struct asset_walk){.state = state, .account = text_of(account)};
+}
+
+static bool sorts_after(struct text a, struct text b)
+{
+    int order = memcmp(a.at, b.at, a.bytes < b.bytes ? a.bytes : b.bytes);
+    return order != 0 ? order > 0 : a.bytes > b.bytes;
+}
+
+struct stream *asset_walk_stream(struct asset_walk *w)
+{
+    size_t low = 0;
+    size_t high = state_stream_count(w->state, w->account);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct stream *s = state_stream_nth(w->state, w->account, middle);
+        if (sorts_after(s->config.name, text_of(w->name))) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    struct stream *s = state_stream_nth(w->state, w->account, low);
+    w->next_consumer = 0;
+    if (s == NULL) return NULL;
+    CHECK(s->config.name.bytes < sizeof w->name);
+    memcpy(w->name, s->config.name.at, s->config.name.bytes);
+    w->name[s->config.name.bytes] = '\0';
+    w->stream = s->id;
+    asset_walk_rewind(w);
+    return s;
+}
+
+static struct consumer *consumer_at(const struct stream *s, struct list_node *at)
+{
+    return at == &s->consumer_list.head ? NULL : CONTAINER_OF(at, struct consumer, in_stream);
+}
+
+/* Finds the successor of a consumer that was deleted. Ids ascend in creation order. */
+static struct consumer *first_after(const struct stream *s, uint32_t id)
+{
+    LIST_FOREACH (at, &s->consumer_list) {
+        struct consumer *c = consumer_at(s, at);
+        if (c->id > id) return c;
+    }
+    return NULL;
+}
+
+struct consumer *asset_walk_consumer(struct asset_walk *w)
+{
+    const struct stream *s = state_stream_by_id(w->state, w->stream);
+    if (s == NULL || w->next_consumer == 0) return NULL;
+    struct consumer *c = state_consumer_by_id(w->state, w->next_consumer);
+    if (c == NULL) c = first_after(s, w->next_consumer);
+    w->next_consumer = 0;
+    if (c == NULL || c->id > w->last_consumer) return NULL;
+    const struct consumer *next = consumer_at(s, c->in_stream.next);
+    if (next != NULL) w->next_consumer = next->id;
+    return c;
+}
+
+void asset_walk_rewind(struct asset_walk *w)
+{
+    const struct stream *s = state_stream_by_id(w->state, w->stream);
+    w->next_consumer = 0;
+    if (s == NULL || list_empty(&s->consumer_list)) return;
+    w->next_consumer = CONTAINER_OF(s->consumer_list.head.next, struct consumer, in_stream)->id;
+    w->last_consumer = CONTAINER_OF(s->consumer_list.head.prev, struct consumer, in_stream)->id;
+}

@@ -1,0 +1,26 @@
+/* monitor.c - starts and stops what all endpoints share. */
+#include "broker/monitor/monitor.h"
+
+#include "broker/monitor/status/reports.h"
+#include "broker/monitor/status/vitals.h"
+
+void monitor_start(struct monitor *m)
+{
+    answer_queue_init(&m->answers, m->env);
+    m->vitals = vitals_new(m);
+    m->reports = reports_new(m);
+}
+
+void monitor_stop(struct monitor *m)
+{
+    reports_free(m->reports);
+    vitals_free(m->vitals);
+    m->reports = NULL;
+    m->vitals = NULL;
+    answer_queue_close(&m->answers);
+}
+
+void monitor_backup_completed(struct monitor *m)
+{
+    vitals_note_backup(m->vitals, (uint64_t)env_wall_ns(m->env) / NS_PER_S);
+}

@@ -1,0 +1,15 @@
+# Joins page.html, page.css and page.js into one document and adds it to room_broker as a C array.
+function(gannet_status_page dir)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${dir}/page.html ${dir}/page.css ${dir}/page.js)
+  file(READ ${dir}/page.html html)
+  file(READ ${dir}/page.css css)
+  file(READ ${dir}/page.js js)
+  string(REPLACE "<link rel=\"stylesheet\" href=\"page.css\">" "<style>\n${css}</style>" html "${html}")
+  string(REPLACE "<script src=\"page.js\"></script>" "<script>\n${js}</script>" html "${html}")
+  string(HEX "${html}" hex)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/page_html.c CONTENT
+    "#include <stddef.h>\nconst unsigned char page_html[] = {${bytes}};\nconst size_t page_html_bytes = sizeof page_html;\n")
+  target_sources(room_broker PRIVATE ${CMAKE_BINARY_DIR}/generated/page_html.c)
+endfunction()
+gannet_status_page(${CMAKE_CURRENT_LIST_DIR})

@@ -1,0 +1,305 @@
+// Draws the answer of /statusz. Names come from clients, so they only ever become text nodes.
+"use strict";
+
+const POLL_MS = 2000;
+const TIMEOUT_MS = 8000;
+const HISTORY_SAMPLES = 120;
+const NONE = "\u2013";
+const BASE = location.pathname.replace(/\/*$/, "/").replace(/^\/+/, "/");
+const STATES = {
+  ok: ["ok", "Up to date"],
+  paused: ["quiet", "Paused"],
+  backlog: ["quiet", "Backlog"],
+  unattended: ["warning", "No subscriber"],
+  blocked: ["warning", "Blocked"],
+};
+
+const byId = (id) => document.getElementById(id);
+
+function element(tag, className, ...children) {
+  const made = document.createElement(tag);
+  if (className) made.className = className;
+  made.append(...children);
+  return made;
+}
+
+// Redraws only what has changed, so that a selection in the rest survives.
+function replace(id, ...children) {
+  const target = byId(id);
+  const same = children.length === target.childNodes.length &&
+    children.every((child, i) => child.isEqualNode(target.childNodes[i]));
+  if (!same) target.replaceChildren(...children);
+}
+
+// ---- figures ----
+
+const number = (n) => (n === undefined ? NONE : n.toLocaleString("en-US"));
+const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+function size(bytes) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const value = bytes / 1024 ** power;
+  return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${units[power]}`;
+}
+
+function milliseconds(ns) {
+  if (!ns) return NONE;
+  return `${(ns / 1e6).toFixed(ns < 1e7 ? 1 : 0)} ms`;
+}
+
+function age(ms) {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 172800) return `${Math.round(seconds / 3600)} h`;
+  return `${Math.round(seconds / 86400)} days`;
+}
+
+const ago = (status, time) => `${age(Date.parse(status.now) - Date.parse(time))} ago`;
+
+// ---- the verdict ----
+
+function setVerdict(tone, headline, summary) {
+  byId("verdict").className = `card ${tone}`;
+  if (byId("headline").textContent !== headline) byId("headline").textContent = headline;
+  byId("summary").textContent = summary;
+  document.title = `${headline} \u00b7 Gannet`;
+}
+
+// The server's own advice marks commands with backquotes.
+const advice = (text) => text.split("`").map((part, i) => (i % 2 ? element("code", "", part) : part));
+
+function finding(found) {
+  const details = found.details.map((detail) => element("li", "", detail));
+  const more = found.count - details.length;
+  if (more > 0) details.push(element("li", "", `And ${number(more)} more.`));
+  const box = element("div", `finding ${found.severity}`,
+    element("h3", "dot", found.title),
+    element("ul", "", ...details),
+    element("p", "muted", found.cause),
+    element("p", "", element("b", "", "What to do: "), ...advice(found.action)));
+  box.dataset.condition = found.condition;
+  return box;
+}
+
+function drawVerdict(status) {
+  const count = status.findings.length;
+  const headlines = {
+    ok: "All is well",
+    warning: count === 1 ? "1 thing needs attention" : `${count} things need attention`,
+    critical: status.findings[0]?.title,
+  };
+  const up = status.nodes.filter((node) => node.up).length;
+  const facts = [
+    `${up} of ${plural(status.nodes.length, "node")} up`,
+    plural(status.totals.streams, "stream"),
+    plural(status.totals.consumers, "consumer"),
+    `${size(status.totals.bytes)} stored`,
+    status.last_backup ? `last backup ${ago(status, status.last_backup)}` : "no backup yet",
+  ];
+  setVerdict(status.status, headlines[status.status], facts.join(" \u00b7 "));
+  replace("findings", ...status.findings.map(finding));
+}
+
+// ---- plots ----
+
+function svg(tag, attributes) {
+  const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
+  return made;
+}
+
+function plot(title, values, format) {
+  const peak = Math.max(0, ...values);
+  const left = HISTORY_SAMPLES - values.length + 1;
+  const points = values.map((value, i) => `${left + i},${100 - (100 * value) / (peak || 1)}`).join(" ");
+  const picture = svg("svg", {
+    viewBox: `1 0 ${HISTORY_SAMPLES - 1} 100`, preserveAspectRatio: "none", "aria-hidden": "true",
+  });
+  picture.append(
+    svg("polygon", { points: `${left},100 ${points} ${HISTORY_SAMPLES},100` }),
+    svg("polyline", { points }));
+  return element("section", "card",
+    element("small", "", title),
+    element("strong", "", format(values.at(-1) ?? 0)),
+    picture,
+    element("small", "", `Peak in 2 min: ${format(peak)}`));
+}
+
+function drawPlots(history) {
+  const series = (key) => history.map((sample) => sample[key]);
+  const rate = (n) => `${number(n)}/s`;
+  replace("plots",
+    plot("Messages in", series("in_rate"), rate),
+    plot("Messages out", series("out_rate"), rate),
+    plot("Sync time, slowest node", series("sync_ns"), milliseconds));
+}
+
+// ---- tables ----
+
+// A column is [title, class, function from a row to a cell's content].
+function table(columns, rows) {
+  if (rows.length === 0) return [];
+  const head = element("tr", "", ...columns.map(([title, kind]) => element("th", kind, title)));
+  const lines = rows.map((row) => element("tr", "", ...columns.map(([title, kind, content]) => {
+    const cell = element("td", kind, ...[content(row)].flat());
+    cell.dataset.title = title;
+    return cell;
+  })));
+  return [element("thead", "", head), element("tbody", "", ...lines)];
+}
+
+const badge = (tone, text) => element("span", `dot ${tone}`, text);
+
+function named(name, ...notes) {
+  const shown = notes.filter(Boolean).map((note) => (note.length > 200 ? `${note.slice(0, 200)}\u2026` : note));
+  return shown.length === 0 ? name : [name, element("small", "", shown.join(" \u00b7 "))];
+}
+
+const accountNote = (row) => (row.account === "$G" ? "" : `account ${row.account}`);
+
+function nodeRole(node) {
+  if (!node.up) return badge("critical", "Down");
+  if (node.role === "none") return badge("quiet", "No JetStream");
+  const role = node.role[0].toUpperCase() + node.role.slice(1);
+  return badge(node.current ? "ok" : "warning", role);
+}
+
+function drawNodes(nodes) {
+  const share = (part, whole) => (whole ? `${size(part)} of ${size(whole)}` : NONE);
+  replace("nodes", ...table([
+    ["Node", "", (node) => node.name],
+    ["Role", "short", nodeRole],
+    ["Lag (entries)", "number", (node) => (["leader", "none"].includes(node.role) ? NONE : number(node.lag))],
+    ["Sync time", "number", (node) => milliseconds(node.sync_ns)],
+    ["Free disk", "number", (node) => share(node.disk_free, node.disk_bytes)],
+    ["Memory budget", "number", (node) => share(node.budget_used, node.budget_bytes)],
+    ["Clients", "number", (node) => number(node.connections)],
+    ["Version", "number", (node) => node.version || NONE],
+  ], nodes));
+}
+
+function drawList(id, status, columns) {
+  const rows = status[id];
+  const matching = status.totals[`${id}_matching`];
+  byId(`${id}-count`).textContent =
+    rows.length < matching ? `the ${rows.length} most urgent of ${number(matching)}` : number(matching);
+  replace(id, ...table(columns, rows));
+}
+
+function streamState(stream) {
+  if (stream.state === "blocked") return badge("warning", "Consumer blocked");
+  if (stream.unlimited && stream.state !== "unattended") return badge("warning", "No limit");
+  return badge(...STATES[stream.state]);
+}
+
+function drawAssets(status) {
+  const unacknowledged = (c) => number(c.ack_pending) + (c.max_ack_pending > 0 ? ` of ${number(c.max_ack_pending)}` : "");
+  drawList("consumers", status, [
+    ["Consumer", "", (c) => named(c.name, c.stream, accountNote(c), c.description)],
+    ["State", "short", (c) => badge(...STATES[c.state])],
+    ["Waiting", "number", (c) => number(c.backlog)],
+    ["Unacknowledged", "number", unacknowledged],
+    ["Last ack", "number", (c) => (c.last_ack ? ago(status, c.last_ack) : NONE)],
+  ]);
+  drawList("streams", status, [
+    ["Stream", "", (s) => named(s.name, accountNote(s), s.description)],
+    ["State", "short", streamState],
+    ["Messages", "number", (s) => number(s.messages)],
+    ["Size", "number", (s) => size(s.bytes)],
+    ["Consumers", "number", (s) => number(s.consumers)],
+  ]);
+}
+
+function registry(found) {
+  const services = found.services.sort((a, b) => a.name.localeCompare(b.name) || a.address.localeCompare(b.address));
+  const notes = [plural(services.length, "instance"), accountNote(found), found.incomplete ? "list is incomplete" : ""];
+  return element("section", "card",
+    element("h2", "", "ocis services ", element("small", "", notes.filter(Boolean).join(" \u00b7 "))),
+    element("table", "", ...table([
+      ["Service", "", (service) => service.name],
+      ["Address", "", (service) => service.address],
+      ["Version", "", (service) => service.version || NONE],
+      ["Registered", "number", (service) => `${age(service.age_ns / 1e6)} ago`],
+    ], services)));
+}
+
+function link(path) {
+  const made = element("a", "", path.slice(1));
+  made.href = BASE + path.slice(1);
+  return made;
+}
+
+function draw(status) {
+  const cluster = status.cluster ? `Cluster ${status.cluster}, seen from ` : "";
+  byId("where").textContent = cluster + status.server_name;
+  drawVerdict(status);
+  drawPlots(status.history);
+  drawNodes(status.nodes);
+  drawAssets(status);
+  replace("registries", ...status.registries.map(registry));
+  replace("endpoints", ...status.endpoints.filter((path) => path !== "/").map(link));
+  byId("details").hidden = false;
+  byId("details").className = "";
+}
+
+// ---- polling ----
+
+let token = "";
+let timer = 0;
+let latest = 0; // Number of the newest request; answers to older ones are dropped.
+
+function askForToken() {
+  setVerdict("quiet", token ? "The token is wrong" : "A token is needed", "Enter the value of NATS_DEBUG_TOKEN.");
+  replace("findings");
+  byId("details").hidden = true;
+}
+
+function showSilence() {
+  setVerdict("critical", "This node does not answer",
+    "It is stopped or unreachable. Open this page on another node. Any figures below are old.");
+  replace("findings");
+  byId("details").className = "stale";
+}
+
+// Returns the status, "unauthorized", or null if the node doesn't answer.
+async function ask() {
+  try {
+    const answer = await fetch(`${BASE}statusz?match=${encodeURIComponent(byId("match").value)}`, {
+      headers: token ? { Authorization: `Bearer ${token}` } : {},
+      cache: "no-store",
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    if (answer.status === 401) return "unauthorized";
+    return answer.ok ? await answer.json() : null;
+  } catch {
+    return null;
+  }
+}
+
+async function poll() {
+  const mine = ++latest;
+  clearTimeout(timer);
+  const status = await ask();
+  if (mine !== latest) return;
+  byId("login").hidden = status !== "unauthorized";
+  if (status === "unauthorized") {
+    askForToken();
+    return;
+  }
+  if (!document.hidden) timer = setTimeout(poll, POLL_MS);
+  if (status === null) showSilence();
+  else draw(status);
+}
+
+byId("login").addEventListener("submit", (event) => {
+  event.preventDefault();
+  token = byId("token").value;
+  poll();
+});
+byId("match").addEventListener("input", poll);
+document.addEventListener("visibilitychange", () => {
+  if (!document.hidden) poll();
+});
+poll();

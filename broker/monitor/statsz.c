@@ -1,0 +1,68 @@
+/* statsz.c - the member "statsz" of $SYS.REQ.SERVER.PING answers and of the periodic event. */
+#include "broker/monitor/monitor.h"
+
+static void write_statsz_routes(struct monitor *m, struct json_out *j)
+{
+    struct cluster *c = m->parts->cluster;
+    struct cluster_peer *p = NULL;
+    uint64_t rid = 0, up = 1;
+    json_out_array(j, "routes");
+    while (c != NULL && (p = cluster_peer_next(c, p)) != NULL) {
+        if (!p->up) continue;
+        up++;
+        json_out_object(j, NULL);
+        json_out_u64(j, "rid", ++rid);
+        json_out_string(j, "name", p->name);
+        struct cluster_links links = cluster_links(p);
+        monitor_traffic(j, "sent", links.out_frames, links.out_bytes);
+        monitor_traffic(j, "received", links.in_frames, links.in_bytes);
+        json_out_u64(j, "pending", cluster_queued(c, p->id, CLUSTER_DATA));
+        json_out_object_end(j);
+    }
+    json_out_array_end(j);
+    json_out_u64(j, "active_servers", up);
+}
+
+static void write_statsz_js(struct monitor *m, struct json_out *j)
+{
+    if (m->engine == NULL) return;
+    json_out_object(j, "jetstream");
+    monitor_js_config(m, j, "config");
+    json_out_object(j, "stats");
+    monitor_js_stats(m, j);
+    json_out_object_end(j);
+    /* Who adds up what all nodes say counts each member once. */
+    if (m->parts->cluster != NULL) monitor_js_meta(m, j, "meta", group_leads(m->parts->group));
+    json_out_object_end(j);
+}
+
+void statsz_write(struct monitor *m, struct json_out *j)
+{
+    const struct listener_stats *l = &m->listener->stats;
+    struct router_stats r;
+    struct account *a = NULL;
+    uint64_t active = 0;
+    router_stats(m->router, &r);
+    while ((a = accounts_next(m->o->accounts, a)) != NULL)
+        active += a->conns != 0;
+    json_out_object(j, "statsz");
+    json_out_time(j, "start", m->start_ns);
+    json_out_u64(j, "mem", process_rss_bytes());
+    json_out_i64(j, "cores", process_cores());
+    json_out_i64(j, "gomaxprocs", process_cores());
+    json_out_double(j, "cpu", process_cpu(m));
+    json_out_u64(j, "connections", m->listener->conn_count);
+    json_out_u64(j, "total_connections", l->total_conns);
+    json_out_u64(j, "active_accounts", active);
+    json_out_u64(j, "subscriptions", r.subs);
+    monitor_traffic(j, "sent", l->out_msgs, l->out_bytes);
+    monitor_traffic(j, "received", l->in_msgs, l->in_bytes);
+    monitor_traffic(j, "sent_to_clients", l->out_msgs, l->out_bytes);
+    monitor_traffic(j, "received_from_clients", l->in_msgs, l->in_bytes);
+    json_out_u64(j, "slow_consumers", l->slow_consumers);
+    json_out_u64(j, "stale_connections", l->stale_conns);
+    json_out_u64(j, "stalled_clients", l->stalls);
+    write_statsz_routes(m, j);
+    write_statsz_js(m, j);
+    json_out_object_end(j);
+}

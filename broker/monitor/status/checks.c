@@ -1,0 +1,248 @@
+/* checks.c - see checks.h. The texts in findings.c state these thresholds: change both together. */
+#include "broker/monitor/status/checks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/js/common/runtime.h"
+#include "broker/js/consumer/push.h"
+#include "cluster/net/tls_conf.h"
+
+#define SECOND_NS ((int64_t)NS_PER_S)
+#define DAY_S ((int64_t)24 * 60 * 60)
+#define CLOCK_APART_NS (2 * SECOND_NS)
+#define BACKUP_AGE_S (7 * DAY_S)
+#define BLOCKED_NS (3 * SECOND_NS)
+#define UNATTENDED_NS (10 * SECOND_NS)
+#define UNATTENDED_MESSAGES 10 /* So many don't wait just because they arrived a moment ago. */
+#define UNLIMITED_MESSAGES 10000
+#define UNLIMITED_BYTES MIB(100)
+
+/* Arguments for "%.*s". */
+#define SHOWN(text) (int)(text).bytes, (text).at
+
+struct size_text {
+    char at[24];
+};
+
+static struct size_text size_text(uint64_t bytes)
+{
+    struct size_text t;
+    bool large = bytes >= GIB(1);
+    (void)snprintf(t.at, sizeof t.at, "%.1f %s", (double)bytes / (double)(large ? GIB(1) : MIB(1)),
+                   large ? "GiB" : "MiB");
+    return t;
+}
+
+/* ---- one node ---- */
+
+/* Warns at twice the default reserve of cluster/recovery/disk_watch.c. */
+static bool disk_fills(uint64_t total, uint64_t left)
+{
+    return left < total / (total < GIB(1) ? 4 : 10) && left < GIB(10);
+}
+
+static void check_certificate(struct findings *f, const char *name, int64_t left_s)
+{
+    if (left_s < 0) {
+        findings_add(f, CONDITION_CERTIFICATE_EXPIRES, "A certificate of %s has expired.", name);
+    } else if (left_s < TLS_CONF_EXPIRY_DAYS * DAY_S) {
+        findings_add(f, CONDITION_CERTIFICATE_EXPIRES, "A certificate of %s expires in %.1f days.",
+                     name, (double)left_s / (double)DAY_S);
+    }
+}
+
+void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns)
+{
+    uint64_t total = figures[VITAL_DISK_BYTES];
+    uint64_t left = figures[VITAL_DISK_FREE_BYTES];
+    if (figures[VITAL_DISK_FULL] != 0) {
+        findings_add(f, CONDITION_DISK_FULL, "%s refuses publishes; it has %s free.", name,
+                     size_text(left).at);
+    } else if (disk_fills(total, left)) {
+        findings_add(f, CONDITION_DISK_FILLING, "%s has %s of %s free.", name, size_text(left).at,
+                     size_text(total).at);
+    }
+    if (figures[VITAL_SYNC_NS] > VITALS_SLOW_SYNC_NS) {
+        findings_add(f, CONDITION_DISK_SLOW, "A sync takes %" PRIu64 " ms on %s.",
+                     figures[VITAL_SYNC_NS] / NS_PER_MS, name);
+    }
+    if (figures[VITAL_CERTIFICATE_S] != 0) {
+        uint64_t left_s = figures[VITAL_CERTIFICATE_S] - (uint64_t)(now_ns / SECOND_NS);
+        check_certificate(f, name, (int64_t)left_s);
+    }
+    if (figures[VITAL_PORT_EXPOSED] != 0) {
+        findings_add(f, CONDITION_CLUSTER_PORT_OPEN, "%s accepts any node.", name);
+    }
+    if (figures[VITAL_QUARANTINES] != 0) {
+        findings_add(f, CONDITION_QUARANTINED_DATA, "%s keeps %s in quarantine.", name,
+                     size_text(figures[VITAL_QUARANTINE_BYTES]).at);
+    }
+}
+
+void checks_backup(struct findings *f,
+                   const uint64_t *figures,
+                   int64_t oldest_stream_ns,
+                   int64_t now_ns)
+{
+    int64_t backup_s = (int64_t)figures[VITAL_BACKUP_S];
+    int64_t age_s = now_ns / SECOND_NS - (backup_s != 0 ? backup_s : oldest_stream_ns / SECOND_NS);
+    if (oldest_stream_ns == 0 || age_s <= BACKUP_AGE_S) return;
+    findings_add(f, CONDITION_NO_RECENT_BACKUP, "%s is %" PRId64 " days old.",
+                 backup_s != 0 ? "The last backup" : "No backup is known, and the oldest stream",
+                 age_s / DAY_S);
+}
+
+/* ---- the cluster ---- */
+
+void checks_voters(struct findings *f, size_t voters)
+{
+    if (voters == 0 || (voters >= 3 && voters % 2 == 1)) return;
+    findings_add(f, CONDITION_VOTER_COUNT, "The cluster has %zu voter%s.", voters,
+                 voters == 1 ? "" : "s");
+}
+
+static void check_quorum(struct findings *f, const struct roster *r, const char *obstacle)
+{
+    if (r->leader != NULL && r->voters_up > r->voters / 2) return;
+    if (obstacle[0] != '\0') {
+        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader: %s", r->self->name, obstacle);
+    } else if (r->voters != 0) {
+        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader and reaches %zu of %zu voters.",
+                     r->self->name, r->voters_up, r->voters);
+    }
+}
+
+static void check_member(struct findings *f, const struct roster_node *n)
+{
+    if (!n->up) {
+        findings_add(f, CONDITION_NODE_DOWN, "%s is not connected.", n->name);
+    } else if (!n->current && n->lag != 0) {
+        findings_add(f, CONDITION_FOLLOWER_LAGS, "%s is %" PRIu64 " entries behind the leader.",
+                     n->name, n->lag);
+    }
+}
+
+static int by_value(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a;
+    int64_t y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* The median counts as the right time. Of two middle clocks it takes the earlier one. */
+static void check_clocks(struct findings *f, const struct roster *r)
+{
+    int64_t offsets[ROSTER_NODES_MAX];
+    size_t count = 0;
+    for (const struct roster_node *n = r->nodes; n < r->nodes + r->count; n++) {
+        if (n->clock_known) offsets[count++] = n->clock_offset_ns;
+    }
+    if (count < 2) return;
+    qsort(offsets, count, sizeof offsets[0], by_value);
+    for (const struct roster_node *n = r->nodes; n < r->nodes + r->count; n++) {
+        int64_t ahead_ns = n->clock_offset_ns - offsets[(count - 1) / 2];
+        if (!n->clock_known || llabs(ahead_ns) <= CLOCK_APART_NS) continue;
+        findings_add(f, CONDITION_CLOCK_WRONG, "The clock of %s is %.0f s %s the others.", n->name,
+                     (double)llabs(ahead_ns) / 1e9, ahead_ns > 0 ? "ahead of" : "behind");
+    }
+}
+
+static void
+check_version(struct findings *f, const struct roster_node *self, const struct roster_node *n)
+{
+    if (n->version[0] != '\0' && strcmp(n->version, self->version) != 0) {
+        findings_add(f, CONDITION_MIXED_VERSIONS, "%s runs %s, and %s runs %s.", n->name,
+                     n->version, self->name, self->version);
+    } else if (n->level != 0 && n->level != self->level) {
+        findings_add(f, CONDITION_MIXED_VERSIONS, "%s speaks feature level %u, and %s speaks %u.",
+                     n->name, n->level, self->name, self->level);
+    }
+}
+
+void checks_cluster(struct findings *f,
+                    const struct roster *r,
+                    const char *obstacle,
+                    int64_t now_ns)
+{
+    check_quorum(f, r, obstacle);
+    check_clocks(f, r);
+    for (size_t i = 0; i < r->count; i++) {
+        const struct roster_node *n = &r->nodes[i];
+        if (i < r->members) check_member(f, n);
+        if (n->figures != NULL) checks_node(f, n->name, n->figures, now_ns);
+        check_version(f, r->self, n);
+    }
+}
+
+/* ---- streams and consumers ---- */
+
+static bool has_limit(const struct stream_config *c)
+{
+    /* An object store holds what its users put there, like a bucket with a history. */
+    bool objects = c->allow_rollup_hdrs && c->name.bytes > 4 && memcmp(c->name.at, "OBJ_", 4) == 0;
+    return c->retention != RETENTION_LIMITS || c->max_age_ns > 0 || c->max_bytes > 0 ||
+           c->max_msgs > 0 || c->max_msgs_per_subject > 0 || c->sealed || objects;
+}
+
+bool checks_stream(struct findings *f, const struct stream *s, const struct store_counts *counts)
+{
+    if (has_limit(&s->config)) return false;
+    if (counts->msgs <= UNLIMITED_MESSAGES && counts->bytes <= UNLIMITED_BYTES) return false;
+    findings_add(f, CONDITION_STREAM_UNLIMITED,
+                 "%.*s (account %.*s) holds %" PRIu64 " messages, %s.", SHOWN(s->config.name),
+                 SHOWN(s->account), counts->msgs, size_text(counts->bytes).at);
+    return true;
+}
+
+uint64_t checks_waiting(const struct consumer *c)
+{
+    const struct js_consumer *jc = c->engine;
+    if (jc == NULL) return 0;
+    return engine_decides(jc) ? jc->leader.waiting_count : jc->client.pull_count;
+}
+
+static int64_t later(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static bool at_ack_limit(const struct consumer *c)
+{
+    return c->config.max_ack_pending > 0 && c->pending_count >= (uint64_t)c->config.max_ack_pending;
+}
+
+/* A busy consumer is at its limit all the time. Redeliveries are no progress. */
+static bool is_blocked(const struct consumer *c, const struct checks_moment *at)
+{
+    int64_t progress_ns = later(c->ack_floor.last_ns, c->created_ns);
+    if (c->redelivered == 0) progress_ns = later(progress_ns, c->delivered.last_ns);
+    return at->now_ns - progress_ns > BLOCKED_NS;
+}
+
+/* A waiting pull request would be served at once, so silence means that there is none. That also
+ * holds on a follower, which doesn't know the requests of other nodes' clients. */
+static bool is_unattended(const struct consumer *c, const struct checks_moment *at)
+{
+    int64_t active_ns = later(later(c->delivered.last_ns, c->ack_floor.last_ns), c->created_ns);
+    if (!at->running || c->engine == NULL || at->now_ns - active_ns <= UNATTENDED_NS) return false;
+    if (c->config.deliver_subject.bytes != 0) return !push_bound(c->engine);
+    if (c->config.replay_policy == REPLAY_ORIGINAL || checks_waiting(c) != 0) return false;
+    return c->num_pending >= UNATTENDED_MESSAGES || at->now_ns - at->last_message_ns > SECOND_NS;
+}
+
+enum checks_state
+checks_consumer(struct findings *f, const struct consumer *c, const struct checks_moment *at)
+{
+    if (c->config.pause_until_ns > at->now_ns) return CHECKS_PAUSED;
+    if (c->num_pending == 0) return CHECKS_OK;
+    bool full = at_ack_limit(c);
+    if (!(full ? is_blocked(c, at) : is_unattended(c, at))) return CHECKS_BACKLOG;
+    findings_add(f, full ? CONDITION_CONSUMER_BLOCKED : CONDITION_CONSUMER_UNATTENDED,
+                 "%.*s of stream %.*s (account %.*s): %" PRIu64 " unacknowledged, %" PRIu64
+                 " waiting.",
+                 SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
+                 (uint64_t)c->pending_count, c->num_pending);
+    return full ? CHECKS_BLOCKED : CHECKS_UNATTENDED;
+}

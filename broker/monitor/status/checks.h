@@ -1,0 +1,40 @@
+/* checks.h - decides which conditions of findings.h hold. The thresholds are in checks.c.
+ * The functions only read their arguments. Times are nanoseconds since 1970. */
+#pragma once
+
+#include "broker/monitor/status/findings.h"
+#include "broker/monitor/status/roster.h"
+#include "store/state/consumer.h"
+
+/* From the least to the most urgent. */
+enum checks_state { CHECKS_OK, CHECKS_PAUSED, CHECKS_BACKLOG, CHECKS_UNATTENDED, CHECKS_BLOCKED };
+
+/* What a consumer's check needs beside the consumer. */
+struct checks_moment {
+    int64_t now_ns;
+    int64_t last_message_ns; /* Time of the stream's newest message. */
+    bool running;            /* False for a stopped node, where no consumer has a subscriber. */
+};
+
+/* Returns the number of waiting pull requests: all on the leader, its own clients' on a follower.
+ */
+uint64_t checks_waiting(const struct consumer *c);
+/* Checks quorum, members, clocks and versions, and the vitals of each node. `obstacle` explains why
+ * there is no leader, or is "". */
+void checks_cluster(struct findings *f,
+                    const struct roster *r,
+                    const char *obstacle,
+                    int64_t now_ns);
+/* Checks the number of voters of a node that is configured as part of a cluster. */
+void checks_voters(struct findings *f, size_t voters);
+/* Checks one node's vitals. */
+void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns);
+/* Checks the age of the last backup. oldest_stream_ns is 0 if there are no streams. */
+void checks_backup(struct findings *f,
+                   const uint64_t *figures,
+                   int64_t oldest_stream_ns,
+                   int64_t now_ns);
+/* Returns true if the stream grows without a limit. */
+bool checks_stream(struct findings *f, const struct stream *s, const struct store_counts *counts);
+enum checks_state
+checks_consumer(struct findings *f, const struct consumer *c, const struct checks_moment *at);

@@ -1,0 +1,122 @@
+/* findings.c - see findings.h. After changing the table, run tests/integration/monitoring_docs.py.
+ */
+#include "broker/monitor/status/findings.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "store/base/limits.h"
+
+#define CRITICAL "critical"
+#define WARNING "warning"
+
+/* clang-format off */
+const struct condition_row findings_conditions[CONDITIONS] = {
+    /* id, severity, alert after, title; then the cause; then the action */
+    [CONDITION_NO_QUORUM] = {"no_quorum", CRITICAL, "1m", "No quorum",
+        "A majority of the voters is down or unreachable, so there is no leader. JetStream neither stores nor delivers messages.",
+        "Start the missing nodes or repair the network between them. If most nodes are lost for good, see `gannet salvage --help`."},
+    [CONDITION_CORRUPT_STORE] = {"corrupt_store", CRITICAL, NULL, "Corrupt store",
+        "The state or the Raft log of a stopped node cannot be read, or the node has marked it as corrupt.",
+        "Check the disk. Start a cluster member, and it repairs itself from its peers. For a single node, restore a backup or run `gannet salvage`."},
+    [CONDITION_DISK_FULL] = {"disk_full", CRITICAL, "1m", "Disks are full",
+        "Free space is below the reserve on a majority of the voters. Publishes are refused.",
+        "Enlarge the volumes, or purge or delete streams. Publishing resumes by itself."},
+    [CONDITION_NODE_DOWN] = {"node_down", WARNING, "5m", "A node is down",
+        "A member of the cluster is stopped or unreachable. The cluster tolerates one failure less.",
+        "Start the node or repair its network. Remove a node that is gone for good with `nats server cluster peer-remove`."},
+    [CONDITION_VOTER_COUNT] = {"voter_count", WARNING, "30m", "Even or too few voters",
+        "With fewer than three voters the cluster survives no failure. Four voters survive no more failures than three.",
+        "Run three or five nodes with JetStream."},
+    [CONDITION_FOLLOWER_LAGS] = {"follower_lags", WARNING, "5m", "A follower lags",
+        "A follower lacks more than 1,023 committed entries, or one that is older than two seconds. Its clients wait, and it cannot take over as leader.",
+        "After a restart, wait until it has caught up. Otherwise check its disk, CPU and network."},
+    [CONDITION_DISK_SLOW] = {"disk_slow", WARNING, "5m", "A disk is slow",
+        "Syncs of the Raft log take longer than 100 ms. Every publish waits for a sync on a majority of the nodes.",
+        "Check the volume's latency and what else uses it, or move the store to a faster disk."},
+    [CONDITION_DISK_FILLING] = {"disk_filling", WARNING, "5m", "A disk is filling up",
+        "Less than a tenth of the store's volume, and less than 10 GiB, is free (a quarter, on a volume below 1 GiB). By default publishes are refused at half of that.",
+        "Enlarge the volume, set limits on streams, or delete data."},
+    [CONDITION_CLOCK_WRONG] = {"clock_wrong", WARNING, "5m", "A clock is wrong",
+        "A node's clock differs by more than two seconds from that of most nodes. Messages get the majority's time, but certificates and credentials are checked by the node's own.",
+        "Check time synchronization (NTP) on that machine."},
+    [CONDITION_CERTIFICATE_EXPIRES] = {"certificate_expires", WARNING, "15m", "A certificate expires",
+        "A TLS certificate has expired or expires within 14 days. Clients and peers reject an expired one.",
+        "Replace the certificate's files. The node loads them without a restart."},
+    [CONDITION_CLUSTER_PORT_OPEN] = {"cluster_port_open", WARNING, "15m", "The cluster port is open",
+        "The cluster port asks for neither a password nor a certificate. Anyone who reaches it can join the cluster and read all data.",
+        "Set a cluster user and password, or cluster TLS, on all nodes."},
+    [CONDITION_MIXED_VERSIONS] = {"mixed_versions", WARNING, "1h", "Nodes run different versions",
+        "An upgrade is under way or was not finished. New features stay off until all nodes support them.",
+        "Upgrade the remaining nodes, one at a time."},
+    [CONDITION_QUARANTINED_DATA] = {"quarantined_data", WARNING, "5m", "Quarantined data",
+        "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory.",
+        "Find the cause in the node's log and check the disk. Delete the directory once the node is current."},
+    [CONDITION_CONSUMER_BLOCKED] = {"consumer_blocked", WARNING, "10m", "A consumer is blocked",
+        "The consumer has max_ack_pending unacknowledged messages and has acknowledged none for three seconds, so it receives no new ones.",
+        "Check why the application does not acknowledge. If it is only slow, raise max_ack_pending."},
+    [CONDITION_CONSUMER_UNATTENDED] = {"consumer_unattended", WARNING, "30m", "A consumer has no subscriber",
+        "Messages wait for the consumer, but no client subscribes to it or has pulled from it for ten seconds.",
+        "Start the application, or delete the consumer if it is no longer used."},
+    [CONDITION_STREAM_UNLIMITED] = {"stream_unlimited", WARNING, "1h", "A stream grows without a limit",
+        "The stream has no limit on age, size or messages, and holds over 10,000 messages or 100 MiB. It grows until the disk is full. ocis creates main-queue like this.",
+        "Set a limit, for example with `nats stream edit NAME --max-age 7d`."},
+    [CONDITION_NO_RECENT_BACKUP] = {"no_recent_backup", WARNING, "1h", "No recent backup",
+        "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake.",
+        "Run `gannet backup` on a schedule."},
+};
+/* clang-format on */
+
+void findings_close(struct findings *f)
+{
+    arena_free(&f->texts);
+}
+
+void findings_add(struct findings *f, enum condition c, const char *format, ...)
+{
+    uint64_t index = f->counts[c]++;
+    if (index >= FINDINGS_DETAILS_MAX) return;
+    char detail[4 * LIMIT_NAME_BYTES + 512];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(detail, sizeof detail, format, args);
+    va_end(args);
+    f->details[c][index] = arena_string(&f->texts, text_of(detail));
+}
+
+void findings_write_condition(const struct condition_row *row, struct json_out *j)
+{
+    json_out_string(j, "condition", row->id);
+    json_out_string(j, "severity", row->severity);
+    json_out_string(j, "title", row->title);
+    json_out_string(j, "cause", row->cause);
+    json_out_string(j, "action", row->action);
+}
+
+/* The table lists critical conditions first, so the first finding is the worst. */
+static const char *worst_severity(const struct findings *f)
+{
+    for (size_t c = 0; c < CONDITIONS; c++) {
+        if (f->counts[c] != 0) return findings_conditions[c].severity;
+    }
+    return "ok";
+}
+
+void findings_write(const struct findings *f, struct json_out *j)
+{
+    json_out_string(j, "status", worst_severity(f));
+    json_out_array(j, "findings");
+    for (size_t c = 0; c < CONDITIONS; c++) {
+        if (f->counts[c] == 0) continue;
+        json_out_object(j, NULL);
+        findings_write_condition(&findings_conditions[c], j);
+        json_out_u64(j, "count", f->counts[c]);
+        json_out_array(j, "details");
+        for (size_t i = 0; i < f->counts[c] && i < FINDINGS_DETAILS_MAX; i++) {
+            json_out_string(j, NULL, f->details[c][i]);
+        }
+        json_out_array_end(j);
+        json_out_object_end(j);
+    }
+    json_out_array_end(j);
+}

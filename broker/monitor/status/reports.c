@@ -1,0 +1,247 @@
+/* reports.c - see reports.h. The body of FRAME_REPORT, on the control lane:
+ *
+ *   u64 sender's monotonic clock
+ *   u64 the same value from the receiver's last report (0: none), u64 ns since that one arrived
+ *   i64 sender's wall clock
+ *   text16 server id, text16 version
+ *   u8 count, then that many u64 figures (enum vital); a receiver ignores those it doesn't know
+ *   u8 count, then for each follower: u64 node id, u64 entries behind, u8 current
+ *
+ * The echo gives the round-trip time, and with it the offset between the wall clocks, as in NTP. */
+#include "broker/monitor/status/reports.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/monitor/monitor.h"
+
+#define LEVEL_REPORTS 4
+#define PEERS_MAX 64
+#define FRESH_NS (5 * NS_PER_S)
+/* A slower round trip means that a loop stalled, and tells nothing about the clocks. */
+#define RTT_NS_MAX NS_PER_S
+/* A follower is current if it lacks fewer entries than this, and none that was committed
+ * COMMITS_KEPT samples ago. */
+#define LAG_ENTRIES_MAX 1024
+#define COMMITS_KEPT 5
+
+struct reports {
+    struct monitor *m;
+    struct env_timer timer;
+    uint64_t ticks;
+    log_index commits[COMMITS_KEPT]; /* The commit index at the last ticks; a ring. */
+    struct report peers[PEERS_MAX];
+    size_t peer_count;
+    struct report_sample history[REPORTS_HISTORY]; /* A ring. */
+    size_t history_count;
+};
+
+static const struct report *find(const struct reports *r, node_id id)
+{
+    for (size_t i = 0; i < r->peer_count; i++) {
+        if (r->peers[i].id == id) return &r->peers[i];
+    }
+    return NULL;
+}
+
+const struct report *reports_of(const struct reports *r, node_id peer)
+{
+    const struct report *p = find(r, peer);
+    return p != NULL && env_mono(r->m->env).ns < p->received.ns + FRESH_NS ? p : NULL;
+}
+
+/* ---- lag ---- */
+
+/* A follower lags if it has not stored the entries, or if it stores them and doesn't apply them. */
+static struct report_lag measure_lag(const struct reports *r, const struct group_peer_status *peer)
+{
+    const struct report *report = find(r, peer->id);
+    log_index committed = group_committed(r->m->parts->group);
+    log_index overdue = r->commits[r->ticks % COMMITS_KEPT];
+    log_index position = peer->match;
+    if (report != NULL) {
+        log_index applied = report->figures[VITAL_APPLIED];
+        bool recent = env_mono(r->m->env).ns < report->received.ns + 2 * VITALS_SAMPLE_NS;
+        /* A new leader has no acknowledgement yet from a follower that is down. */
+        if (applied > position || (recent && applied < overdue)) position = applied;
+    }
+    uint64_t entries = position < committed ? committed - position : 0;
+    return (struct report_lag){.id = peer->id,
+                               .entries = entries,
+                               .current = entries < LAG_ENTRIES_MAX && position >= overdue};
+}
+
+static size_t measure_lags(const struct reports *r, struct report_lag *out)
+{
+    const struct group *g = r->m->parts->group;
+    struct group_peer_status peers[2 * LIMIT_VOTERS];
+    size_t count = g != NULL && group_leads(g) ? group_peers(g, peers, ARRAY_COUNT(peers)) : 0;
+    for (size_t i = 0; i < count; i++) {
+        out[i] = measure_lag(r, &peers[i]);
+    }
+    return count;
+}
+
+struct report_lag reports_lag(const struct reports *r, node_id member)
+{
+    struct report_lag measured[2 * LIMIT_VOTERS];
+    const struct report *leader = reports_of(r, group_leader(r->m->parts->group));
+    const struct report_lag *lags = leader != NULL ? leader->lags : measured;
+    size_t count = leader != NULL ? leader->lag_count : measure_lags(r, measured);
+    for (size_t i = 0; i < count; i++) {
+        if (lags[i].id == member) return lags[i];
+    }
+    return (struct report_lag){.id = member, .current = true};
+}
+
+/* ---- sending ---- */
+
+static void send_report(const struct reports *r, node_id to)
+{
+    struct monitor *m = r->m;
+    const struct report *last = reports_of(r, to);
+    const uint64_t *figures = vitals_figures(m->vitals);
+    struct report_lag lags[2 * LIMIT_VOTERS];
+    size_t lag_count = measure_lags(r, lags);
+    uint64_t now_ns = env_mono_exact(m->env).ns;
+    struct writer w;
+    writer_init(&w, 512);
+    writer_u64(&w, now_ns);
+    writer_u64(&w, last == NULL ? 0 : last->peer_sent_ns);
+    writer_u64(&w, last == NULL ? 0 : now_ns - last->received.ns);
+    writer_i64(&w, env_wall_ns(m->env));
+    writer_text16(&w, text_of(m->o->server_id));
+    writer_text16(&w, text_of(m->o->gannet_version));
+    writer_u8(&w, VITALS);
+    for (size_t i = 0; i < VITALS; i++) {
+        writer_u64(&w, figures[i]);
+    }
+    writer_u8(&w, (uint8_t)lag_count);
+    for (size_t i = 0; i < lag_count; i++) {
+        writer_u64(&w, lags[i].id);
+        writer_u64(&w, lags[i].entries);
+        writer_u8(&w, lags[i].current);
+    }
+    struct slice body = writer_take(&w);
+    cluster_send(m->parts->cluster, to, CLUSTER_CONTROL, FRAME_REPORT, &body, 1);
+}
+
+static void add_to_sample(struct report_sample *s, const uint64_t *figures)
+{
+    s->in_rate += figures[VITAL_IN_RATE];
+    s->out_rate += figures[VITAL_OUT_RATE];
+    if (figures[VITAL_SYNC_NS] > s->sync_ns) s->sync_ns = figures[VITAL_SYNC_NS];
+}
+
+static void tick(struct env_timer *t)
+{
+    struct reports *r = CONTAINER_OF(t, struct reports, timer);
+    const struct broker_parts *parts = r->m->parts;
+    struct report_sample sample = {0};
+    struct cluster_peer *p = NULL;
+    vitals_sample(r->m->vitals);
+    add_to_sample(&sample, vitals_figures(r->m->vitals));
+    if (parts->group != NULL) r->commits[r->ticks % COMMITS_KEPT] = group_committed(parts->group);
+    r->ticks++;
+    while (parts->cluster != NULL && (p = cluster_peer_next(parts->cluster, p)) != NULL) {
+        if (!p->up || p->level < LEVEL_REPORTS) continue;
+        const struct report *report = reports_of(r, p->id);
+        if (report != NULL) add_to_sample(&sample, report->figures);
+        send_report(r, p->id);
+    }
+    if (r->ticks % (NS_PER_S / VITALS_SAMPLE_NS) == 0) {
+        r->history[r->history_count++ % REPORTS_HISTORY] = sample;
+    }
+    env_timer_start(t, VITALS_SAMPLE_NS);
+}
+
+/* ---- receiving ---- */
+
+static void read_name(struct reader *in, char *out, size_t bytes)
+{
+    struct text t = reader_text16(in);
+    (void)snprintf(out, bytes, "%.*s", (int)t.bytes, t.bytes == 0 ? "" : t.at);
+}
+
+static void read_clocks(struct reader *in, struct env *env, struct report *out)
+{
+    out->received = env_mono_exact(env);
+    out->peer_sent_ns = reader_u64(in);
+    uint64_t echo_ns = reader_u64(in);
+    uint64_t held_ns = reader_u64(in);
+    int64_t wall_ns = reader_i64(in);
+    uint64_t rtt_ns = out->received.ns - echo_ns - held_ns;
+    if (echo_ns == 0 || rtt_ns > RTT_NS_MAX || wall_ns < 0 || wall_ns > INT64_MAX / 2) return;
+    out->rtt_ns = rtt_ns == 0 ? 1 : rtt_ns;
+    out->clock_offset_ns = wall_ns + (int64_t)(rtt_ns / 2) - env_wall_ns(env);
+}
+
+static bool read_report(struct slice body, struct env *env, struct report *out)
+{
+    struct reader in = reader_of(body.at, body.bytes);
+    read_clocks(&in, env, out);
+    read_name(&in, out->server_id, sizeof out->server_id);
+    read_name(&in, out->version, sizeof out->version);
+    size_t count = reader_u8(&in);
+    for (size_t i = 0; i < count; i++) {
+        uint64_t figure = reader_u64(&in);
+        if (i < VITALS) out->figures[i] = figure;
+    }
+    out->lag_count = reader_u8(&in);
+    if (out->lag_count > ARRAY_COUNT(out->lags)) return false;
+    for (size_t i = 0; i < out->lag_count; i++) {
+        out->lags[i].id = reader_u64(&in);
+        out->lags[i].entries = reader_u64(&in);
+        out->lags[i].current = reader_u8(&in) != 0;
+    }
+    return !in.bad;
+}
+
+/* Returns the peer's slot; else a new one, or the one that was silent for the longest time. */
+static struct report *slot_for(struct reports *r, node_id id)
+{
+    struct report *oldest = &r->peers[0];
+    for (size_t i = 0; i < r->peer_count; i++) {
+        if (r->peers[i].id == id) return &r->peers[i];
+        if (r->peers[i].received.ns < oldest->received.ns) oldest = &r->peers[i];
+    }
+    return r->peer_count < PEERS_MAX ? &r->peers[r->peer_count++] : oldest;
+}
+
+static void
+take_report(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
+{
+    struct reports *r = ctx;
+    const struct report *last = reports_of(r, from->id);
+    struct report report = last != NULL ? *last : (struct report){.id = from->id};
+    (void)lane;
+    if (!read_report(body, r->m->env, &report)) return;
+    *slot_for(r, from->id) = report;
+    if (!from->apart) vitals_note_backup(r->m->vitals, report.figures[VITAL_BACKUP_S]);
+}
+
+struct reports *reports_new(struct monitor *m)
+{
+    struct reports *r = check_alloc(sizeof *r);
+    r->m = m;
+    env_timer_init(m->env, &r->timer, tick);
+    env_timer_start(&r->timer, VITALS_SAMPLE_NS);
+    if (m->parts->cluster != NULL) cluster_on(m->parts->cluster, FRAME_REPORT, take_report, r);
+    return r;
+}
+
+void reports_free(struct reports *r)
+{
+    if (r->m->parts->cluster != NULL) cluster_on(r->m->parts->cluster, FRAME_REPORT, NULL, NULL);
+    env_timer_stop(&r->timer);
+    free(r);
+}
+
+size_t reports_history(const struct reports *r, struct report_sample *out)
+{
+    size_t count = r->history_count < REPORTS_HISTORY ? r->history_count : REPORTS_HISTORY;
+    for (size_t i = 0; i < count; i++) {
+        out[i] = r->history[(r->history_count - count + i) % REPORTS_HISTORY];
+    }
+    return count;
+}

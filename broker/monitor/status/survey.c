@@ -1,0 +1,79 @@
+/* survey.c - see survey.h. */
+#include "broker/monitor/status/survey.h"
+
+#include "broker/monitor/monitor.h"
+
+void survey_init(struct survey *s, struct monitor *m)
+{
+    *s = (struct survey){.state = m->engine == NULL ? NULL : m->parts->state,
+                         .accounts = m->o->accounts,
+                         .moment = {.now_ns = env_wall_ns(m->env), .running = true}};
+}
+
+void survey_close(struct survey *s)
+{
+    findings_close(&s->findings);
+}
+
+static void visit_consumer(struct survey *s, struct survey_item *item)
+{
+    const struct consumer *c = item->consumer;
+    s->totals.consumers++;
+    s->totals.redelivered += c->counted.redelivered;
+    s->totals.acked_again += c->counted.acked_again;
+    s->totals.acks_late += c->counted.acks_late;
+    item->state = checks_consumer(&s->findings, c, &s->moment);
+}
+
+static void visit_stream(struct survey *s, struct survey_item *item)
+{
+    const struct stream *stream = item->stream;
+    item->counts = stream_counts(stream);
+    item->unlimited = checks_stream(&s->findings, stream, &item->counts);
+    s->moment.last_message_ns = item->counts.last_ns;
+    s->totals.streams++;
+    s->totals.msgs += item->counts.msgs;
+    s->totals.bytes += item->counts.bytes;
+    s->totals.duplicates += stream->duplicates;
+    if (s->oldest_stream_ns == 0 || stream->created_ns < s->oldest_stream_ns) {
+        s->oldest_stream_ns = stream->created_ns;
+    }
+}
+
+bool survey_next(struct survey *s, struct survey_item *out)
+{
+    *out = (struct survey_item){0};
+    if (s->state == NULL) return false;
+    if (s->account != NULL) {
+        out->consumer = asset_walk_consumer(&s->walk);
+        if (out->consumer != NULL) {
+            visit_consumer(s, out);
+            return true;
+        }
+        out->stream = asset_walk_stream(&s->walk);
+        if (out->stream != NULL) {
+            visit_stream(s, out);
+            return true;
+        }
+    }
+    s->account = out->account = monitor_js_account_next(s->accounts, s->account);
+    if (s->account == NULL) return false;
+    asset_walk_init(&s->walk, s->state, s->account->name);
+    return true;
+}
+
+void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
+{
+    const struct broker_parts *p = m->parts;
+    char obstacle[CLUSTER_HINDRANCE_BYTES] = "";
+    if (p->cluster != NULL && p->group != NULL) {
+        if (!cluster_hindrance(p->cluster, group_leader(p->group), obstacle, sizeof obstacle)) {
+            obstacle[0] = '\0';
+        }
+        if (r->members > 1 || cluster_expected(p->cluster) != 0) {
+            checks_voters(&s->findings, r->voters);
+        }
+    }
+    checks_cluster(&s->findings, r, obstacle, s->moment.now_ns);
+    checks_backup(&s->findings, r->self->figures, s->oldest_stream_ns, s->moment.now_ns);
+}

@@ -1,0 +1,47 @@
+/* vitals.h - the figures that tell how this node is doing, sampled twice a second.
+ * A worker thread asks the file system, so a disk that hangs does not block the loop.
+ * Thread: loop, unless a function says otherwise. */
+#pragma once
+
+#include "cluster/recovery/quarantine.h"
+
+#define VITALS_SAMPLE_NS (500 * NS_PER_MS)
+#define VITALS_SLOW_SYNC_NS (100 * NS_PER_MS) /* A disk is slow above this. */
+
+/* The positions are part of a node's report (reports.c): add new figures at the end.
+ * A figure that is not known is 0. */
+enum vital {
+    VITAL_APPLIED,          /* Raft index. */
+    VITAL_SYNC_NS,          /* Typical duration of recent syncs of the Raft log. */
+    VITAL_DISK_BYTES,       /* Size of the store's file system. */
+    VITAL_DISK_FREE_BYTES,  /* Free space on it. */
+    VITAL_DISK_FULL,        /* 1: publishes are refused for lack of space. */
+    VITAL_QUARANTINES,      /* Number of quarantine directories. */
+    VITAL_QUARANTINE_BYTES, /* Their size. */
+    VITAL_MEMORY_BYTES,     /* Part of the memory budget that is in use. */
+    VITAL_BUDGET_BYTES,     /* The memory budget. */
+    VITAL_CONNECTIONS,      /* Of clients. */
+    VITAL_SUBSCRIPTIONS,    /* Of clients. */
+    VITAL_IN_RATE,          /* Messages per second from clients. */
+    VITAL_OUT_RATE,         /* Messages per second to clients. */
+    VITAL_CERTIFICATE_S,    /* Unix time at which the first of its certificates expires. */
+    VITAL_BACKUP_S,         /* Unix time of the last backup of the whole cluster. */
+    VITAL_PORT_EXPOSED,     /* 1: the cluster port lets anyone in. */
+    VITALS
+};
+
+struct monitor;
+struct vitals;
+
+struct vitals *vitals_new(struct monitor *m);
+void vitals_free(struct vitals *v);
+/* Takes a sample. The caller does so every VITALS_SAMPLE_NS. */
+void vitals_sample(struct vitals *v);
+/* Returns the VITALS figures of the last sample. */
+const uint64_t *vitals_figures(const struct vitals *v);
+/* Returns the number of Raft terms that began since this process started. */
+uint64_t vitals_elections(const struct vitals *v);
+/* Records a backup at this Unix time, in the store directory too, unless a later one is known. */
+void vitals_note_backup(struct vitals *v, uint64_t time_s);
+/* Fills in the figures that come from the store directory. Blocks. Thread: any. */
+void vitals_read_directory(const struct quarantine *store, uint64_t *figures);
