@@ -1,0 +1,250 @@
+/* tool_doctor.c - see tool_doctor.h. Both sources give the JSON of /statusz; this file prints it.
+ */
+#include "cmd/tool/tool_doctor.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "broker/monitor/status/findings.h"
+#include "cmd/tool/doctor_remote.h"
+#include "cmd/tool/doctor_store.h"
+#include "store/base/units.h"
+
+#define COLUMNS 100
+#define INDENT 10
+
+/* The exit statuses of a Nagios plugin. */
+enum verdict { VERDICT_OK, VERDICT_WARNING, VERDICT_CRITICAL, VERDICT_UNKNOWN };
+
+struct doctor {
+    const char *url, *store;
+    bool json, list, help;
+    bool ignored[CONDITIONS];
+};
+
+static const char usage[] =
+    "usage: gannet doctor [URL | --store DIR] [--ignore CONDITION].. [--json]\n"
+    "  URL                 any node of a running cluster: http://HOST:PORT for its monitoring or\n"
+    "                      debug port, or nats://USER:PASSWORD@HOST:PORT for the system account.\n"
+    "                      The default is the debug port in NATS_DEBUG_ADDR, else ports 8222 and\n"
+    "                      9234 of this machine. NATS_DEBUG_TOKEN is sent if it is set\n"
+    "  --store DIR         store_dir of a stopped node, which holds jetstream/; it is only read\n"
+    "  --ignore CONDITION  leaves this condition out, also of the exit status\n"
+    "  --json              prints the findings as JSON\n"
+    "  --list              prints all conditions as JSON, and examines nothing\n"
+    "exit status: 0 all is well, 1 warning, 2 critical, 3 could not examine\n";
+
+/* Returns CONDITIONS if no condition has this id. */
+static size_t condition_named(const char *id)
+{
+    size_t c = 0;
+    while (c < CONDITIONS && strcmp(findings_conditions[c].id, id) != 0) {
+        c++;
+    }
+    return c;
+}
+
+static bool ignore(struct doctor *d, const char *id)
+{
+    size_t c = condition_named(id);
+    if (c == CONDITIONS) {
+        (void)fprintf(stderr, "gannet doctor: there is no condition \"%s\"; see --list\n", id);
+        return false;
+    }
+    d->ignored[c] = true;
+    return true;
+}
+
+static bool read_words(struct doctor *d, int argc, char **argv)
+{
+    for (int i = 0; i < argc; i++) {
+        const char *word = argv[i];
+        bool has_value = i + 1 < argc;
+        if (strcmp(word, "--json") == 0) {
+            d->json = true;
+        } else if (strcmp(word, "--list") == 0) {
+            d->list = true;
+        } else if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) {
+            d->help = true;
+        } else if (strcmp(word, "--store") == 0 && has_value) {
+            d->store = argv[++i];
+        } else if (strcmp(word, "--ignore") == 0 && has_value) {
+            if (!ignore(d, argv[++i])) return false;
+        } else if (word[0] != '-' && d->url == NULL) {
+            d->url = word;
+        } else {
+            return false;
+        }
+    }
+    return d->url == NULL || d->store == NULL;
+}
+
+static void list_conditions(void)
+{
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, KIB(8));
+    json_out_init(&j, &w, true);
+    json_out_array(&j, NULL);
+    for (size_t c = 0; c < CONDITIONS; c++) {
+        const struct condition_row *row = &findings_conditions[c];
+        json_out_object(&j, NULL);
+        findings_write_condition(row, &j);
+        if (row->alert_for != NULL) json_out_string(&j, "alert_for", row->alert_for);
+        json_out_object_end(&j);
+    }
+    json_out_array_end(&j);
+    printf("%.*s\n", (int)w.bytes, (const char *)w.base);
+    writer_free(&w);
+}
+
+/* ---- printing ---- */
+
+static const char *text_in(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+/* Names come from clients. Control characters, also those of UTF-8's C1 block, could command the
+ * terminal, so they are printed as '?'. */
+static void print_safely(const char *text, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        uint8_t c = (uint8_t)text[i];
+        bool c1 = c == 0xc2 && i + 1 < bytes && (uint8_t)text[i + 1] < 0xa0;
+        (void)putchar(c < 0x20 || c == 0x7f || c1 ? '?' : c);
+        i += c1;
+    }
+}
+
+/* Prints a label and a text that is wrapped at blanks. */
+static void print_paragraph(const char *label, const char *text)
+{
+    size_t column = INDENT;
+    printf("  %-*s", INDENT - 2, label);
+    while (*text != '\0') {
+        size_t bytes = strcspn(text, " ");
+        if (column > INDENT && column + 1 + bytes > COLUMNS) {
+            printf("\n%*s", INDENT, "");
+            column = INDENT;
+        } else if (column > INDENT) {
+            (void)putchar(' ');
+            column++;
+        }
+        print_safely(text, bytes);
+        column += bytes;
+        text += bytes + (text[bytes] == ' ');
+    }
+    (void)putchar('\n');
+}
+
+static void print_member(const json_t *object, const char *key, const char *after)
+{
+    print_safely(text_in(object, key), strlen(text_in(object, key)));
+    printf("%s", after);
+}
+
+static void print_finding(const json_t *finding)
+{
+    const json_t *details = json_object_get(finding, "details");
+    size_t shown = json_array_size(details);
+    json_int_t count = json_integer_value(json_object_get(finding, "count"));
+    print_member(finding, "severity", ": ");
+    print_member(finding, "title", " (");
+    print_member(finding, "condition", ")\n");
+    for (size_t i = 0; i < shown; i++) {
+        const char *detail = json_string_value(json_array_get(details, i));
+        print_paragraph(i == 0 ? "Found:" : "", detail != NULL ? detail : "");
+    }
+    if (count > (json_int_t)shown) {
+        printf("%*sAnd %lld more.\n", INDENT, "", (long long)(count - (json_int_t)shown));
+    }
+    print_paragraph("Cause:", text_in(finding, "cause"));
+    print_paragraph("Action:", text_in(finding, "action"));
+    (void)putchar('\n');
+}
+
+static void print_text(const json_t *status, const json_t *findings)
+{
+    size_t count = json_array_size(findings);
+    for (size_t i = 0; i < count; i++) {
+        print_finding(json_array_get(findings, i));
+    }
+    if (count == 0) {
+        printf("All is well");
+    } else {
+        printf("%zu finding%s", count, count == 1 ? "" : "s");
+    }
+    bool stopped = json_object_get(status, "scope") != NULL;
+    printf("%s", stopped ? ". " : ", as seen from ");
+    print_member(status, stopped ? "scope" : "server_name", ".\n");
+}
+
+static void print_json(json_t *findings, enum verdict verdict)
+{
+    static const char *const names[] = {"ok", "warning", "critical"};
+    json_t *out = json_pack("{sssO}", "status", names[verdict], "findings", findings);
+    (void)json_dumpf(out, stdout, JSON_INDENT(2) | JSON_ENSURE_ASCII);
+    (void)putchar('\n');
+    json_decref(out);
+}
+
+/* Removes the ignored findings and judges the rest. A newer node may name unknown conditions. */
+static enum verdict judge(const struct doctor *d, json_t *findings)
+{
+    enum verdict verdict = VERDICT_OK;
+    for (size_t i = json_array_size(findings); i-- > 0;) {
+        const json_t *finding = json_array_get(findings, i);
+        size_t c = condition_named(text_in(finding, "condition"));
+        if (c != CONDITIONS && d->ignored[c]) {
+            (void)json_array_remove(findings, i);
+        } else if (strcmp(text_in(finding, "severity"), "critical") == 0) {
+            verdict = VERDICT_CRITICAL;
+        } else if (verdict == VERDICT_OK) {
+            verdict = VERDICT_WARNING;
+        }
+    }
+    return verdict;
+}
+
+static enum verdict report(const struct doctor *d, struct text answer)
+{
+    json_t *root = json_loadb(answer.at, answer.bytes, JSON_ALLOW_NUL, NULL);
+    const json_t *data = json_object_get(root, "data"); /* A $SYS reply wraps the answer. */
+    const json_t *status = data != NULL ? data : root;
+    json_t *findings = json_object_get(status, "findings");
+    enum verdict verdict = json_is_array(findings) ? judge(d, findings) : VERDICT_UNKNOWN;
+    if (verdict == VERDICT_UNKNOWN) {
+        (void)fprintf(stderr,
+                      "gannet doctor: the answer has no findings: the server is not Gannet, "
+                      "or its version has no doctor\n");
+    } else if (d->json) {
+        print_json(findings, verdict);
+    } else {
+        print_text(status, findings);
+    }
+    json_decref(root);
+    return verdict;
+}
+
+int tool_doctor(int argc, char **argv)
+{
+    struct doctor d = {0};
+    if (!read_words(&d, argc, argv) || d.help) {
+        (void)fputs(usage, d.help ? stdout : stderr);
+        return d.help ? VERDICT_OK : VERDICT_UNKNOWN;
+    }
+    if (d.list) {
+        list_conditions();
+        return VERDICT_OK;
+    }
+    struct writer answer;
+    writer_init(&answer, KIB(16));
+    bool examined = d.store != NULL ? doctor_store_examine(d.store, &answer)
+                                    : doctor_remote_ask(d.url, &answer);
+    enum verdict verdict = examined ? report(&d, writer_all(&answer)) : VERDICT_UNKNOWN;
+    writer_free(&answer);
+    return (int)verdict;
+}
