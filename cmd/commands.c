@@ -8,6 +8,7 @@
 #include "cmd/ocis.h"
 #include "cmd/program.h"
 #include "cmd/settings.h"
+#include "cmd/tool/tool_doctor.h"
 #include "cmd/tool/tool_import.h"
 #include "cmd/tool/tool_salvage.h"
 #include "cmd/tool/tool_signal.h"
@@ -107,6 +108,7 @@ static const struct command {
     {"server",  NULL,         run_server,  "Run in place of the nats service of ocis or OpenCloud, with its settings"},
     {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
     {"config",  NULL,         run_config,  "Show the effective settings and the origin of each"},
+    {"doctor",  tool_doctor,  NULL,        "Say what is wrong with a running cluster or a stopped node, and what to do"},
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
     {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
     {"version", NULL,         run_version, "Show the version and the commit"},
