@@ -12,6 +12,7 @@
 #include "store/state/apply.h"
 #include "store/state/fields.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 #include "store/state/retention.h"
 #include "store/state/rows.h"
 
@@ -463,12 +464,10 @@ static uint64_t ack_progress(struct consumer *c, const struct command_ack *comma
 static uint64_t ack_upto(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     (void)command;
-    for (size_t i = 0; i < c->pending_count && c->pending[i].sseq <= seq; i++)
-        c->counted.acked_again += c->pending[i].deliveries > 1;
     uint64_t count = given_up_find(&c->given_up, seq) != NULL ? ack_late(c, seq) : 0;
-    if (c->stream->config.retention == RETENTION_LIMITS) return count + consumer_settle_upto(c, seq);
     while (c->pending_count > 0 && c->pending[0].sseq <= seq) {
         stream_seq first = c->pending[0].sseq;
+        c->counted.acked_again += c->pending[0].deliveries > 1;
         consumer_settle(c, first);
         retention_release(c->stream, first);
         count++;

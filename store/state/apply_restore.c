@@ -4,6 +4,8 @@
  * published to it and nothing leaves while it fills; messages keep their sequences and times. The
  * end puts its real config in place. A restore that breaks off is deleted by who began it. Records
  * are a client's bytes: what is wrong with them is answered, never fatal. */
+#include <stdlib.h>
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -14,6 +16,7 @@
 #include "store/state/fields.h"
 #include "store/state/header.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 #include "store/state/rows.h"
 
 /* From this level on a restore keeps message ids, given-up messages, the positions of sources and a
@@ -139,8 +142,7 @@ static bool consumer_sound(const struct consumer *c)
     if (c->delivered.sseq >= SEQ_END || c->delivered.cseq >= SEQ_END) return false;
     if (c->ack_floor.sseq > c->delivered.sseq || c->ack_floor.cseq > c->delivered.cseq)
         return false;
-    for (size_t i = 0; i < c->pending_count; i++) {
-        const struct consumer_pending *p = &c->pending[i];
+    PENDING_FOREACH (p, c) {
         if (p->sseq > c->delivered.sseq || p->cseq > c->delivered.cseq || p->first_cseq > p->cseq)
             return false;
         if (p->first_cseq == 0 || p->time_ns < 0) return false;
@@ -271,10 +273,14 @@ static void consumer_settle_missing(struct consumer *c)
     if (c->delivered.sseq > end) c->delivered.sseq = end;
     if (c->ack_floor.sseq > end) c->ack_floor.sseq = end;
     keep_stored(c);
-    for (size_t i = c->pending_count; i > 0; i--) {
-        stream_seq seq = c->pending[i - 1].sseq;
-        if (!store_has(c->stream->store, seq)) (void)consumer_settle(c, seq);
+    size_t missing = 0;
+    stream_seq *seqs = check_alloc(c->pending_count * sizeof *seqs);
+    PENDING_FOREACH (p, c) {
+        if (!store_has(c->stream->store, p->sseq)) seqs[missing++] = p->sseq;
     }
+    for (size_t i = 0; i < missing; i++)
+        (void)consumer_settle(c, seqs[i]);
+    free(seqs);
 }
 
 static void settle_consumers(struct stream *s)

@@ -1,8 +1,6 @@
 /* consumer.c - see consumer.h.
  *
- * pending is dense and ascending by stream sequence, and moves through its allocation: acks come
- * mostly in order, so the front is cut by moving a pointer; a hole in the middle is closed from its
- * shorter side. First deliveries have ascending consumer sequences too, hence the ack floor is what
+ * First deliveries have ascending consumer sequences too, hence the ack floor is what
  * lies right before the first pending message. */
 #include "store/state/consumer.h"
 
@@ -16,10 +14,10 @@
 #include "store/state/fields.h"
 #include "store/state/latest.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 #include "store/state/state.h"
 
 #define SCAN_MAX 1000 /* messages that one consumer_next looks at */
-#define PENDING_MIN 16
 
 static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns);
 
@@ -251,6 +249,7 @@ static int reset_allowed(const struct consumer *c, stream_seq seq, const char **
 static void reset_list(struct consumer *c)
 {
     size_t left = c->last_count - c->last_at, count = 0;
+    pending_compact(c);
     while (count < c->pending_count && c->pending[count].sseq <= c->resume)
         count++;
     if (count == 0) return;
@@ -278,9 +277,7 @@ int consumer_reset(struct consumer *c, stream_seq seq, const char **why)
     c->delivered.cseq = c->ack_floor.cseq = 0;
     c->delivered.sseq = c->ack_floor.sseq = seq - 1;
     c->delivered.last_ns = c->ack_floor.last_ns = 0;
-    c->pending = c->pending_base;
-    c->pending_count = 0;
-    c->redelivered = 0;
+    pending_clear(c);
     return consumer_recount(c);
 }
 
@@ -378,62 +375,6 @@ int consumer_next(struct consumer *c,
 
 /* ---- pending ---- */
 
-static size_t pending_index(const struct consumer *c, stream_seq sseq)
-{
-    size_t low = 0, high = c->pending_count;
-    if (high == 0 || sseq < c->pending[0].sseq) return high;
-    /* Without gaps the place is known; with gaps it can only lie before. */
-    stream_seq guess = sseq - c->pending[0].sseq;
-    if (guess < high) {
-        if (c->pending[guess].sseq == sseq) return (size_t)guess;
-        high = (size_t)guess;
-    }
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (c->pending[middle].sseq < sseq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < c->pending_count && c->pending[low].sseq == sseq ? low : c->pending_count;
-}
-
-struct consumer_pending *consumer_find(struct consumer *c, stream_seq sseq)
-{
-    size_t at = pending_index(c, sseq);
-    return at == c->pending_count ? NULL : &c->pending[at];
-}
-
-static void pending_room(struct consumer *c)
-{
-    size_t ahead = (size_t)(c->pending - c->pending_base);
-    if (ahead + c->pending_count < c->pending_max) return;
-    if (ahead > c->pending_max / 2) {
-        memmove(c->pending_base, c->pending, c->pending_count * sizeof *c->pending);
-    } else {
-        c->pending_max = c->pending_max == 0 ? PENDING_MIN : c->pending_max * 2;
-        c->pending_base = check_realloc(c->pending_base, c->pending_max * sizeof *c->pending);
-        if (ahead > 0)
-            memmove(c->pending_base, c->pending_base + ahead,
-                    c->pending_count * sizeof *c->pending);
-    }
-    c->pending = c->pending_base;
-}
-
-static void pending_cut(struct consumer *c, size_t at)
-{
-    struct consumer_pending *p = c->pending;
-    if (p[at].deliveries > 1) c->redelivered--;
-    if (at < c->pending_count / 2) {
-        memmove(p + 1, p, at * sizeof *p);
-        c->pending++;
-    } else {
-        memmove(p + at, p + at + 1, (c->pending_count - at - 1) * sizeof *p);
-    }
-    c->pending_count--;
-    if (c->pending_count == 0) c->pending = c->pending_base;
-}
-
 void consumer_move_floor(struct consumer *c)
 {
     uint64_t cseq = c->delivered.cseq;
@@ -458,9 +399,9 @@ static void move_floor(struct consumer *c, stream_seq settled)
 
 bool consumer_settle(struct consumer *c, stream_seq sseq)
 {
-    size_t at = pending_index(c, sseq);
-    if (at < c->pending_count) {
-        pending_cut(c, at);
+    struct consumer_pending *p = consumer_find(c, sseq);
+    if (p != NULL) {
+        pending_remove(c, p);
     } else if (c->given_up.count == 0 || !given_up_remove(&c->given_up, sseq)) {
         return false;
     }
@@ -471,23 +412,18 @@ bool consumer_settle(struct consumer *c, stream_seq sseq)
 size_t consumer_settle_upto(struct consumer *c, stream_seq sseq)
 {
     size_t count = 0;
-    while (count < c->pending_count && c->pending[count].sseq <= sseq) {
-        if (c->pending[count].deliveries > 1) c->redelivered--;
-        count++;
-    }
+    for (; c->pending_count > 0 && c->pending[0].sseq <= sseq; count++)
+        pending_remove(c, c->pending);
     if (count == 0) return 0;
-    c->pending += count;
-    c->pending_count -= count;
-    if (c->pending_count == 0) c->pending = c->pending_base;
     move_floor(c, sseq);
     return count;
 }
 
 void consumer_expire_pending(struct consumer *c, int64_t now_ns)
 {
-    for (size_t i = 0; i < c->pending_count; i++) {
-        c->pending[i].time_ns = now_ns;
-        c->pending[i].delay_ns = 0;
+    PENDING_FOREACH (p, c) {
+        p->time_ns = now_ns;
+        p->delay_ns = 0;
     }
 }
 
@@ -495,11 +431,10 @@ void consumer_expire_pending(struct consumer *c, int64_t now_ns)
 
 bool consumer_give_up(struct consumer *c, stream_seq sseq)
 {
-    size_t at = pending_index(c, sseq);
-    if (at == c->pending_count) return false;
-    const struct consumer_pending *p = &c->pending[at];
+    struct consumer_pending *p = consumer_find(c, sseq);
+    if (p == NULL) return false;
     given_up_add(&c->given_up, (struct given_up_run){sseq, p->first_cseq, 1, p->deliveries});
-    pending_cut(c, at);
+    pending_remove(c, p);
     return true;
 }
 
@@ -509,6 +444,7 @@ static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns
     struct given_up back = {0};
     given_up_split(&c->given_up, deliveries, &back);
     if (back.count == 0) return;
+    pending_compact(c);
     struct consumer_pending *all = check_alloc((c->pending_count + back.count) * sizeof *all);
     size_t count = 0;
     size_t old = 0;
@@ -565,8 +501,7 @@ uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
         c->ack_floor = c->delivered;
         return c->delivered.cseq;
     }
-    pending_room(c);
-    c->pending[c->pending_count++] = (struct consumer_pending){
+    struct consumer_pending p = {
         .sseq = sseq,
         .cseq = c->delivered.cseq,
         .first_cseq = c->delivered.cseq,
@@ -574,6 +509,7 @@ uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
         .time_ns = now_ns,
         .delay_ns = -1,
     };
+    pending_push(c, p);
     return c->delivered.cseq;
 }
 

@@ -66,6 +66,7 @@ struct consumer_pending {
     uint64_t cseq;       /* of the latest delivery */
     uint64_t first_cseq; /* of the first: what the ack floor counts by */
     uint32_t deliveries; /* 0: nobody got it so far */
+    bool hole;           /* It was settled; see pending.h. */
     int64_t time_ns;  /* entry time of the latest delivery, NAK or progress */
     int64_t delay_ns; /* NAK with delay: due at time + delay; -1: ack_wait or backoff applies; 0: at
                          once */
@@ -96,8 +97,8 @@ struct consumer {
         uint64_t acked_again; /* acks of messages that had been delivered more than once */
         uint64_t acks_late;   /* acks of what wasn't pending any more: suppressed */
     } counted;
-    struct consumer_pending *pending; /* ascending by sseq, dense array */
-    size_t pending_count, pending_max;
+    struct consumer_pending *pending; /* See pending.h. */
+    size_t pending_count, pending_holes, pending_max;
     struct consumer_pending
         *pending_base; /* where the array was allocated; pending moves through it */
     struct given_up given_up;

@@ -32,6 +32,7 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 
 #define ROW_FORMAT 1
 
@@ -251,8 +252,7 @@ static void save_pending(struct writer *w, const struct consumer *c)
 {
     stream_seq last = 0;
     writer_u32(w, (uint32_t)c->pending_count);
-    for (size_t i = 0; i < c->pending_count; i++) {
-        const struct consumer_pending *p = &c->pending[i];
+    PENDING_FOREACH (p, c) {
         writer_varint(w, p->sseq - last);
         writer_varint(w, p->cseq);
         writer_varint(w, p->first_cseq);

@@ -13,6 +13,7 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/redeliver.h"
+#include "store/state/pending.h"
 
 #define TAKEOVER_NS (2 * NS_PER_S)
 #define TAKEOVER_NAK_NS (100 * NS_PER_MS) /* the last leader may have heard it, too */
@@ -89,8 +90,7 @@ void redeliver_scan(struct js_consumer *jc)
     jc->leader.again_count = jc->leader.again_at = 0;
     /* Acked by flow control: whoever lost something resets the consumer. */
     if (c->config.ack_policy == ACK_POLICY_FLOW) return;
-    for (size_t i = 0; i < c->pending_count; i++) {
-        const struct consumer_pending *p = &c->pending[i];
+    PENDING_FOREACH (p, c) {
         uint64_t due = redeliver_due(jc, p);
         if (due > now) {
             if (due < earliest) earliest = due;

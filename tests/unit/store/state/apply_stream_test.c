@@ -13,6 +13,7 @@
 #include "store/keys.h"
 #include "store/state/apply.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 #include "tests/unit/store/state/world.h"
 
 #define EXPLICIT "\"ack_policy\":\"explicit\""
@@ -136,6 +137,7 @@ static void purges_remove_and_count_exactly(void **state)
         assert_int_equal(stream_counts(s).first, p->first);
         if (c->num_pending != p->pending) fail_msg("row %zu: %d pending", row, (int)c->num_pending);
         assert_int_equal(c->delivered.sseq, p->delivered);
+        pending_compact(c);
         for (size_t i = 0; i < c->pending_count; i++)
             assert_true(c->pending[i].sseq >= stream_counts(s).first);
         struct writer commands;

@@ -5,6 +5,7 @@
 
 #include "store/state/apply.h"
 #include "store/state/audience.h"
+#include "store/state/pending.h"
 #include "tests/unit/store/state/world.h"
 
 #define CONSUMERS 120
@@ -78,6 +79,7 @@ static void check(struct consumer *c)
     assert_int_equal(consumer_recount(c), 0);
     if (c->num_pending != pending)
         fail_msg("%.*s heard of %d", (int)c->name.bytes, c->name.at, (int)pending);
+    pending_compact(c);
     for (size_t i = 0; i < c->pending_count; i++) {
         if (!store_has(c->stream->store, c->pending[i].sseq))
             fail_msg("%.*s waits for what is gone", (int)c->name.bytes, c->name.at);

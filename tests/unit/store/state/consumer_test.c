@@ -10,6 +10,7 @@
 
 #include "store/base/err.h"
 #include "store/state/apply.h"
+#include "store/state/pending.h"
 #include "tests/unit/store/state/world.h"
 
 #define EXPLICIT "\"ack_policy\":\"explicit\""
@@ -136,6 +137,7 @@ static void many_pending_are_found_and_settled_in_any_order(void **state)
         assert_non_null(consumer_find(c, seq));
         assert_int_equal(state_world_ack(&w, c, ACK_ACK, seq), 1);
         assert_null(consumer_find(c, seq));
+        pending_compact(c);
         for (size_t k = 1; k < c->pending_count; k++)
             assert_true(c->pending[k - 1].sseq < c->pending[k].sseq);
     }

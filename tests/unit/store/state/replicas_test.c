@@ -17,6 +17,7 @@
 #include "store/state/apply.h"
 #include "store/state/backup.h"
 #include "store/state/level.h"
+#include "store/state/pending.h"
 #include "store/state/rows.h"
 #include "tests/lib/state_world.h"
 #include "tests/lib/step_env.h"
@@ -145,6 +146,7 @@ static void check_consumers(const struct list *consumers)
         if (!consumer_counting(c) && c->num_pending != waiting(c))
             fail_msg("seed %lu, step %d: %.*s counts %lu, there are %lu", seed, step,
                      (int)c->name.bytes, c->name.at, c->num_pending, waiting(c));
+        pending_compact(c);
         for (size_t i = 0; i < c->pending_count; i++) {
             if (!store_has(c->stream->store, c->pending[i].sseq))
                 fail_msg("seed %lu, step %d: %.*s waits for an ack of %lu, which is gone", seed,
@@ -406,6 +408,7 @@ static void put_delivery(struct writer *out, struct consumer *c)
     }
     store_cursor_close(&cursor);
     if (one_in(2)) d.skip_to = scanned;
+    pending_compact(c);
     for (size_t i = 0; i < c->pending_count && d.again_count < ARRAY_COUNT(again); i++)
         if (one_in(6)) again[d.again_count++] = c->pending[i].sseq;
     if (one_in(4)) { /* with its publishes */
@@ -425,6 +428,7 @@ static void put_ack(struct writer *out, struct consumer *c)
     stream_seq seqs[8];
     struct command_ack k = {.stream = c->stream->id, .consumer = c->id};
     k.kind = one_in(2) ? ACK_ACK : (uint8_t)rnd(ACK_UNSENT + 1);
+    pending_compact(c);
     for (size_t i = 0; i < c->pending_count && k.seq_count < ARRAY_COUNT(seqs); i++) {
         if (!one_in(3)) continue;
         k.cseq = c->pending[i].cseq;
