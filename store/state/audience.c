@@ -1,146 +1,177 @@
+/* audience.c - see audience.h. */
 #include "store/state/audience.h"
 
 #include <stdlib.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
 #include "store/state/apply.h"
 
-#define FEW 32       /* faster one by one */
-#define WORDS_MAX 63 /* of a filter that are looked at: each is a bit */
+#define FEW 32        /* So many consumers are faster asked one by one. */
+#define TOKENS_MAX 64 /* A longer filter is indexed as if `>` followed these tokens. */
 
-struct audience_seat {
-    uint64_t head; /* hash of the words before the first wildcard */
-    struct consumer *consumer;
-    uint32_t next; /* in the same slot: seat + 1 */
+struct audience_shape {
+    uint64_t stars; /* Bit n is set if token n is `*`. */
+    unsigned tokens;
+    bool rest; /* `>` follows the tokens. */
+    size_t filters;
 };
 
-void audience_changed(struct stream *s)
+struct audience_bucket {
+    uint64_t key;
+    struct list seats;
+};
+
+/* One filter of one consumer. */
+struct audience_seat {
+    struct list_node node;
+    struct consumer *consumer;
+    struct audience_bucket *bucket;
+    struct audience_shape shape;
+};
+
+/* A subject or filter as the hashes of its tokens. */
+struct tokens {
+    uint64_t hashes[TOKENS_MAX];
+    struct audience_shape shape; /* For a subject, `rest` means that it has more tokens. */
+};
+
+static void tokens_of(struct text t, bool filter, struct tokens *out)
 {
-    s->apply->audience.current = false;
+    struct audience_shape *shape = &out->shape;
+    *shape = (struct audience_shape){0};
+    for (size_t at = 0; at < t.bytes; shape->tokens++) {
+        const char *dot = memchr(t.at + at, '.', t.bytes - at);
+        struct text token = {t.at + at, dot == NULL ? t.bytes - at : (size_t)(dot - t.at) - at};
+        bool wildcard = filter && token.bytes == 1;
+        shape->rest = shape->tokens == TOKENS_MAX || (wildcard && token.at[0] == '>');
+        if (shape->rest) return;
+        if (wildcard && token.at[0] == '*') shape->stars |= UINT64_C(1) << shape->tokens;
+        out->hashes[shape->tokens] = map_hash(0, token);
+        at += token.bytes + 1;
+    }
+}
+
+static uint64_t key_of(const struct audience_shape *shape, const struct tokens *t)
+{
+    uint64_t key = shape->stars ^ (uint64_t)(shape->tokens * 2 + shape->rest) << 56;
+    for (unsigned i = 0; i < shape->tokens; i++) {
+        if ((shape->stars >> i & 1) == 0) key = (key ^ t->hashes[i]) * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    return key;
+}
+
+/* Returns the audience's row for this shape, which it adds if there is none. */
+static struct audience_shape *shape_row(struct audience *a, const struct audience_shape *shape)
+{
+    for (size_t i = 0; i < a->shape_count; i++) {
+        struct audience_shape *row = &a->shapes[i];
+        if (row->stars == shape->stars && row->tokens == shape->tokens && row->rest == shape->rest)
+            return row;
+    }
+    a->shapes = check_realloc(a->shapes, (a->shape_count + 1) * sizeof *a->shapes);
+    a->shapes[a->shape_count] = *shape;
+    return &a->shapes[a->shape_count++];
+}
+
+static void seat_take(struct audience *a, struct audience_seat *seat, struct text filter)
+{
+    struct tokens t;
+    tokens_of(filter, true, &t);
+    uint64_t key = key_of(&t.shape, &t);
+    seat->shape = t.shape;
+    shape_row(a, &t.shape)->filters++;
+    seat->bucket = map_get_u64(&a->buckets, key);
+    if (seat->bucket == NULL) {
+        seat->bucket = check_alloc(sizeof *seat->bucket);
+        seat->bucket->key = key;
+        list_init(&seat->bucket->seats);
+        map_put_u64(&a->buckets, key, seat->bucket);
+    }
+    list_push_back(&seat->bucket->seats, &seat->node);
+}
+
+static void seat_leave(struct audience *a, struct audience_seat *seat)
+{
+    struct audience_shape *row = shape_row(a, &seat->shape);
+    if (--row->filters == 0) *row = a->shapes[--a->shape_count];
+    list_remove(&seat->node);
+    if (list_empty(&seat->bucket->seats)) free(map_take_u64(&a->buckets, seat->bucket->key));
+}
+
+void audience_add(struct consumer *c)
+{
+    struct audience *a = &c->stream->apply->audience;
+    /* Messages that its former filters matched may be pending, and it must learn of their removal.
+     */
+    bool all = c->config.filter_count == 0 || c->refiltered != 0;
+    CHECK(c->seats == NULL);
+    c->seat_count = all ? 1 : c->config.filter_count;
+    c->seats = check_alloc(c->seat_count * sizeof *c->seats);
+    for (size_t i = 0; i < c->seat_count; i++) {
+        c->seats[i].consumer = c;
+        seat_take(a, &c->seats[i], all ? TEXT(">") : c->config.filters[i]);
+    }
+    if (++a->consumers <= a->found_max) return;
+    a->found_max = 2 * a->consumers;
+    a->found = check_realloc((void *)a->found, a->found_max * sizeof(struct consumer *));
+}
+
+void audience_remove(struct consumer *c)
+{
+    if (c->seats == NULL) return;
+    struct audience *a = &c->stream->apply->audience;
+    for (size_t i = 0; i < c->seat_count; i++)
+        seat_leave(a, &c->seats[i]);
+    free(c->seats);
+    c->seats = NULL;
+    a->consumers--;
+    a->found_count = 0;
 }
 
 void audience_free(struct audience *a)
 {
-    free(a->seats);
-    free(a->slots);
-    free(a->found);
-    *a = (struct audience){0};
+    free(a->shapes);
+    free((void *)a->found);
+    map_free(&a->buckets);
 }
 
-/* Where the word that begins at `at` ends. */
-static size_t word_end(struct text t, size_t at)
+bool audience_many(const struct stream *s)
 {
-    const char *dot = memchr(t.at + at, '.', t.bytes - at);
-    return dot == NULL ? t.bytes : (size_t)(dot - t.at);
+    return s->apply->audience.consumers > FEW;
 }
 
-/* ---- who is there ---- */
-
-static void sit(struct audience *a, uint32_t seat, struct consumer *c, struct text filter)
+static void bucket_gather(struct audience *a, const struct audience_bucket *bucket)
 {
-    size_t head = 0;
-    unsigned words = 0;
-    for (size_t at = 0; at < filter.bytes && words < WORDS_MAX; words++) {
-        size_t end = word_end(filter, at);
-        if (end == at + 1 && (filter.at[at] == '*' || filter.at[at] == '>')) break;
-        head = end;
-        at = end + 1;
+    LIST_FOREACH (n, &bucket->seats) {
+        struct consumer *c = CONTAINER_OF(n, struct audience_seat, node)->consumer;
+        if (c->heard == a->lookups) continue;
+        c->heard = a->lookups;
+        a->found[a->found_count++] = c;
     }
-    struct audience_seat *to = &a->seats[seat];
-    *to = (struct audience_seat){.head = XXH3_64bits(filter.at, head), .consumer = c};
-    uint32_t *slot = &a->slots[to->head & a->slot_mask];
-    to->next = *slot;
-    *slot = seat + 1;
-    a->depths |= UINT64_C(1) << words;
-}
-
-/* Also what its former filters brought may be pending, and is told of when it goes. */
-static bool hears_all(const struct consumer *c)
-{
-    return c->config.filter_count == 0 || c->refiltered != 0;
-}
-
-static void fill(struct audience *a, const struct list *consumers, uint32_t *seat)
-{
-    LIST_FOREACH (n, consumers) {
-        struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
-        if (hears_all(c)) sit(a, (*seat)++, c, TEXT(">"));
-        for (size_t i = 0; !hears_all(c) && i < c->config.filter_count; i++)
-            sit(a, (*seat)++, c, c->config.filters[i]);
-    }
-}
-
-static void count(const struct list *consumers, size_t *all, size_t *filters)
-{
-    LIST_FOREACH (n, consumers) {
-        const struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
-        *filters += hears_all(c) ? 1 : c->config.filter_count;
-        ++*all;
-    }
-}
-
-static void gather(struct stream *s, struct audience *a)
-{
-    size_t all = 0, filters = 0, slots = 1;
-    uint32_t seat = 0;
-    uint64_t heard = a->heard;
-    count(&s->consumer_list, &all, &filters);
-    count(&s->locals, &all, &filters);
-    audience_free(a);
-    a->heard = heard;
-    a->current = true;
-    a->many = all > FEW && filters < UINT32_MAX / 4;
-    if (!a->many) return;
-    while (slots < 2 * filters)
-        slots *= 2;
-    a->slot_mask = (uint32_t)slots - 1;
-    a->slots = check_alloc(slots * sizeof *a->slots);
-    a->seats = check_alloc(filters * sizeof *a->seats);
-    a->found = check_alloc(all * sizeof(struct consumer *));
-    fill(a, &s->consumer_list, &seat);
-    fill(a, &s->locals, &seat);
-}
-
-/* ---- who may want it ---- */
-
-static void look(struct audience *a, struct text subject, size_t bytes)
-{
-    uint64_t head = XXH3_64bits(subject.at, bytes);
-    for (uint32_t at = a->slots[head & a->slot_mask]; at != 0; at = a->seats[at - 1].next) {
-        const struct audience_seat *seat = &a->seats[at - 1];
-        if (seat->head != head || seat->consumer->heard == a->heard) continue;
-        seat->consumer->heard = a->heard;
-        a->found[a->found_count++] = seat->consumer;
-    }
-}
-
-bool audience_many(struct stream *s)
-{
-    struct audience *a = &s->apply->audience;
-    if (!a->current) gather(s, a);
-    return a->many;
 }
 
 bool audience_find(struct stream *s, struct text subject)
 {
     struct audience *a = &s->apply->audience;
-    if (!audience_many(s)) return false;
-    a->heard++;
-    a->found_count = 0;
-    size_t bytes = 0, next = 0; /* of the first words; where the one behind them begins */
-    for (unsigned words = 0; words <= WORDS_MAX; words++) {
-        if (a->depths >> words & 1) look(a, subject, bytes);
-        if (next >= subject.bytes) break;
-        bytes = word_end(subject, next);
-        next = bytes + 1;
+    if (!audience_many(s)) {
+        s->state->work += a->consumers / 8;
+        return false;
     }
+    struct tokens t;
+    tokens_of(subject, false, &t);
+    unsigned count = t.shape.tokens + t.shape.rest;
+    a->lookups++;
+    a->found_count = 0;
+    for (size_t i = 0; i < a->shape_count; i++) {
+        const struct audience_shape *shape = &a->shapes[i];
+        if (shape->rest ? count <= shape->tokens : count != shape->tokens) continue;
+        const struct audience_bucket *bucket = map_get_u64(&a->buckets, key_of(shape, &t));
+        if (bucket != NULL) bucket_gather(a, bucket);
+    }
+    s->state->work += (a->shape_count + a->found_count) / 8;
     return true;
 }
 
 const struct audience *audience_last(const struct stream *s)
 {
-    const struct audience *a = &s->apply->audience;
-    return a->current && a->many ? a : NULL;
+    return audience_many(s) ? &s->apply->audience : NULL;
 }

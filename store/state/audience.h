@@ -1,28 +1,33 @@
-/* audience.h - which of a stream's consumers a message may be for, or was. Few are asked one by
- * one; of thousands only those whose filter begins with the same words as the subject. Made anew by
- * the next message when somebody came, went or has other filters. Thread: loop. */
+/* audience.h - an index from a subject to the consumers of a stream whose filters may match it.
+ *
+ * Filters are grouped by their shape: the number of tokens and the places of their wildcards. A
+ * look-up hashes the subject once for each shape, so its cost follows the number of shapes and of
+ * matches, not the number of consumers. With few consumers, callers ask each of them instead.
+ * Thread: loop. */
 #pragma once
 
 #include "store/state/consumer.h"
 
-struct audience_seat;
+struct audience_shape;
 struct audience {
-    bool current, many;
-    uint64_t depths;             /* bit n: before its first wildcard some filter has n words */
-    struct audience_seat *seats; /* one per filter */
-    uint32_t *slots;             /* by these words' hash: seat + 1; 0: none */
-    uint32_t slot_mask;
-    uint64_t heard;          /* messages so far: whoever has several filters hears of each once */
-    struct consumer **found; /* by the last audience_find */
-    size_t found_count;
+    size_t consumers;
+    struct audience_shape *shapes;
+    size_t shape_count;
+    struct map buckets;      /* Filters by the hash of their shape and literal tokens. */
+    uint64_t lookups;        /* Marks consumers, so that one with several filters is found once. */
+    struct consumer **found; /* The result of the last audience_find. */
+    size_t found_count, found_max;
 };
 
-/* A consumer came, goes or has other filters; also one of this node's clients. */
-void audience_changed(struct stream *s);
+/* Adds a replicated or local consumer. When its filters change, remove it and add it again. */
+void audience_add(struct consumer *c);
+/* Does nothing for a consumer that wasn't added. */
+void audience_remove(struct consumer *c);
 void audience_free(struct audience *a);
-/* False: they are few. */
-bool audience_many(struct stream *s);
-/* True: it can only be for those found, until the next call. False: they are few, ask all. */
+/* Returns false if the stream has few consumers. */
+bool audience_many(const struct stream *s);
+/* Fills `found` with at least the consumers that match; it is valid until the next call. Returns
+ * false, and finds nothing, if the stream has few consumers. */
 bool audience_find(struct stream *s, struct text subject);
-/* For the watcher's `appended`: whom the message may be for. NULL: anybody. */
+/* Returns the audience with the last look-up's result, or NULL if the stream has few consumers. */
 const struct audience *audience_last(const struct stream *s);

@@ -35,6 +35,7 @@ struct consumer *consumer_new(struct stream *s, struct consumer_config *config, 
 void consumer_free(struct consumer *c)
 {
     if (c == NULL) return;
+    audience_remove(c);
     consumer_config_free(&c->config);
     free(c->pending_base);
     given_up_clear(&c->given_up);
@@ -310,7 +311,8 @@ int consumer_configure(struct consumer *c, struct consumer_config *to)
     c->name = consumer_config_name(&c->config);
     if (same) return 0;
     c->refiltered++;
-    audience_changed(c->stream);
+    audience_remove(c);
+    audience_add(c);
     return consumer_recount(c);
 }
 

@@ -82,6 +82,8 @@ struct consumer {
         stream_seq sseq;
         int64_t last_ns; /* 0: never */
     } delivered, ack_floor;
+    struct audience_seat *seats; /* Its filters in the stream's audience. */
+    size_t seat_count;
     uint64_t heard;       /* audience.c's */
     uint16_t refiltered;  /* times that its filters changed, see consumer_stand */
     uint64_t num_pending; /* matching, not delivered for the first time */

@@ -293,7 +293,7 @@ void state_link_consumer(struct state *s, struct consumer *c)
     map_put(&c->stream->consumers, c);
     map_put_u64(&s->consumers, c->id, c);
     list_push_back(&c->stream->consumer_list, &c->in_stream);
-    audience_changed(c->stream);
+    audience_add(c);
     c->stream->apply->account->consumers++;
 }
 
@@ -305,6 +305,6 @@ void state_unlink_consumer(struct state *s, struct consumer *c)
     CHECK(numbered == c);
     list_remove(&c->in_stream);
     list_remove(&c->dirty_node);
-    audience_changed(c->stream);
+    audience_remove(c);
     c->stream->apply->account->consumers--;
 }

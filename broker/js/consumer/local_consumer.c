@@ -41,7 +41,7 @@ int local_consumer_new(struct js_stream *js,
     }
     list_push_back(&js->stream->locals, &c->in_stream);
     map_put(&js->locals, c);
-    audience_changed(js->stream);
+    audience_add(c);
     e->ordered_changed = true;
     *out = engine_consumer_new(e, c);
     advisory_consumer(e, c, "CREATED", "create");
@@ -56,7 +56,6 @@ void local_consumer_delete(struct js_consumer *jc)
     (void)map_take(&jc->stream->locals, c->name);
     engine_consumer_end(jc);
     list_remove(&c->in_stream);
-    audience_changed(c->stream);
     consumer_free(c);
 }
 

@@ -104,7 +104,7 @@ static void hear(const char *config)
         state_world_put(&w, s, subject, "");
         if (w.appended != before + kept) fail_msg("'%s' is kept or not", subject);
     }
-    assert_true(s->apply->audience.many);
+    assert_true(audience_many(s));
     LIST_FOREACH (n, &s->consumer_list) {
         check(CONTAINER_OF(n, struct consumer, in_stream));
     }
@@ -139,7 +139,7 @@ static struct consumer *local(struct stream *s, const char *json)
     c->local = true;
     assert_int_equal(consumer_place(c), 0);
     list_push_back(&s->locals, &c->in_stream);
-    audience_changed(s);
+    audience_add(c);
     return c;
 }
 
@@ -163,7 +163,6 @@ static void what_only_a_local_one_wants_is_dropped_as_elsewhere(void **state)
     state_world_put(&w, s, "s.local", "");
     assert_int_equal(stream_counts(s).msgs, 0);
     list_remove(&c->in_stream);
-    audience_changed(s);
     consumer_free(c);
 }
 

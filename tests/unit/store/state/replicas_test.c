@@ -178,7 +178,6 @@ static void end_locals(void *ctx, struct stream *s)
         list_remove(n);
         consumer_free(CONTAINER_OF(n, struct consumer, in_stream));
     }
-    audience_changed(s);
 }
 
 static void b_open(void)
@@ -248,7 +247,7 @@ static void b_local(void)
     while (consumer_counting(c))
         assert_int_equal(consumer_count_on(c), 0);
     list_push_back(&s->locals, &c->in_stream);
-    audience_changed(s);
+    audience_add(c);
 }
 
 static void b_live(void)
