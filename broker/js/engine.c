@@ -170,6 +170,7 @@ static struct js_stream *stream_open(struct engine *e, struct stream *s)
     map_init(&js->locals, env_random(e->o.env), local_consumer_name);
     list_init(&js->atomics);
     list_init(&js->fasts);
+    list_init(&js->rollups);
     list_init(&js->ahead.takers);
     js->schedule.cb = schedule_timer;
     list_push_back(&e->streams, &js->node);
@@ -184,6 +185,7 @@ static void stream_close(struct js_stream *js)
     local_consumer_end_all(js);
     atomic_end_all(js);
     fast_end_all(js);
+    publish_rollups_done(js, UINT64_MAX);
     wheel_stop(js->engine->wheel, &js->schedule);
     stream_unsubscribe(js);
     LIST_FOREACH_SAFE (n, next, &js->consumers) {
@@ -265,6 +267,11 @@ static void on_removed(void *ctx, struct stream *s)
     struct engine *e = ctx;
     struct js_stream *js = s->engine;
     if (js == NULL) return;
+    if (!list_empty(&js->rollups)) publish_rollups_done(js, stream_removals_completed(s));
+    if (e->leads && stream_settling(s)) {
+        e->expiry_dirty = true;
+        engine_wake(e);
+    }
     if (js->copy_blocked) {
         js->copy_blocked = false;
         copy_wake(e);

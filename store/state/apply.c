@@ -204,7 +204,12 @@ void apply_command(struct state *s, struct slice payload, uint8_t type, struct r
     } else {
         if (type >= COMMAND_TYPES || commands[type].run == NULL)
             apply_undecodable(s, "a command's type");
+        bulk_allow_command(s);
+        s->removal = 0;
+        s->deferred = false;
         commands[type].run(&a, fields);
+        a.result.removal = s->removal;
+        a.result.deferred = s->deferred;
     }
     finish_command(&a, type);
     if (type != COMMAND_REPLY) report_replies(&a, type);

@@ -7,6 +7,7 @@
 
 #include "store/state/age_clock.h"
 #include "store/state/audience.h"
+#include "store/state/bulk.h"
 #include "store/state/dedup.h"
 #include "store/state/expiry.h"
 #include "store/state/sources.h"
@@ -67,6 +68,7 @@ struct stream_apply {
     struct list readers;  /* source_apply.reader: mirrors and sources that copy from this stream */
     stream_seq held_from; /* the sweep may find messages from here on that a reader left; 0: none */
     struct audience audience;
+    struct bulk bulk;
     bool counting;  /* some consumer is, perhaps */
     bool restoring; /* fills from a backup */
     bool removed;   /* tell the watcher behind this command */
@@ -94,6 +96,9 @@ struct state {
     uint64_t digest;
     uint32_t next_account, next_stream, next_consumer;
     uint32_t level; /* level.h */
+    int64_t allowance, allowance_full; /* bulk.h */
+    uint64_t removal; /* The removal that the current command recorded; 0 for none. */
+    bool deferred;    /* The current command left removals to the background. */
     struct server_limits limits;
     uint64_t stored_bytes[2]; /* Of file and of memory streams; kept only while a limit is set. */
     struct map accounts;  /* by name */
@@ -144,18 +149,13 @@ void apply_counted(struct stream *s, uint64_t bytes_before, uint64_t bytes_after
 bool apply_remove(struct stream *s, stream_seq seq, const struct text *subject);
 /* All below seq; how many. */
 uint64_t apply_remove_below(struct stream *s, stream_seq seq);
-/* All that matches the filter in [*from, below), at most max; *from: where to go on. */
+/* All that matches the filter in [*from, below), at most max and while the allowance lasts
+ * (bulk.h); *from: where to go on. */
 uint64_t apply_remove_matching(struct stream *s,
                                struct text filter,
                                stream_seq *from,
                                stream_seq below,
                                uint64_t max);
-/* Rules changed for messages that are there (a consumer went or changed its filters, a lower limit
- * per subject): each is looked at again, in sequence order. The first part at once, the rest by the
- * clock, a part per command. */
-void apply_sweep_begin(struct stream *s);
-/* The next part; false: there was none. */
-bool apply_sweep(struct stream *s);
 
 /* ---- commands ---- */
 void apply_publish(struct apply *a, struct reader fields);
@@ -201,8 +201,6 @@ bool apply_publish_over_limits(struct stream *s);
 bool apply_publish_stored(void *stream, stream_seq seq); /* for expiry_sweep */
 /* The limit per subject alone. */
 void apply_publish_enforce_subject(struct stream *s, struct text subject);
-/* The oldest messages of a literal subject go until at most `keep` are left. */
-void apply_publish_keep(struct stream *s, struct text subject, uint64_t keep);
 /* Whatever the limits don't allow once a message of this subject came. */
 void apply_publish_trim(struct stream *s, struct text subject);
 /* What the same command has let in and not stored yet, so that limits count it. */

@@ -87,8 +87,7 @@ void apply_clock_refresh(struct stream *s)
             apply_clock_after(age_clock_of(&s->state->age, newest), s->config.duplicate_window_ns);
         if (over < due) due = over;
     }
-    if (apply_publish_over_limits(s) || s->apply->sweep_from != 0 || s->apply->counting)
-        due = apply_clock_age(s->state);
+    if (stream_settling(s) || s->apply->counting) due = apply_clock_age(s->state);
     expiry_queue_set(&s->state->due, s, due);
 }
 
@@ -168,7 +167,7 @@ static uint64_t expire_own(struct stream *s, uint64_t max)
     const struct expiry_entry *first;
     uint64_t count = 0;
     struct store_msg m;
-    while (count < max && (first = expiry_first(&s->apply->expiry)) != NULL &&
+    while (count < max && bulk_allowed(s) && (first = expiry_first(&s->apply->expiry)) != NULL &&
            first->due_ns <= apply_clock_age(s->state)) {
         stream_seq seq = first->seq;
         expiry_pop(&s->apply->expiry);
@@ -186,7 +185,7 @@ static uint64_t expire_age_simple(struct stream *s, int64_t upto_ns, uint64_t ma
 {
     stream_seq first = stream_counts(s).first, below = apply_clock_seq_at(s, upto_ns + 1);
     if (below > first && below - first > max) below = first + max;
-    return below > first ? apply_remove_below(s, below) : 0;
+    return below > first ? bulk_remove_front(s, below) : 0;
 }
 
 static uint64_t expire_age(struct stream *s, uint64_t max)
@@ -196,7 +195,7 @@ static uint64_t expire_age(struct stream *s, uint64_t max)
     if (s->config.max_age_ns <= 0) return 0;
     int64_t upto_ns = apply_clock_ago(s->state, s->config.max_age_ns);
     if (!s->config.allow_msg_ttl) return expire_age_simple(s, upto_ns, max);
-    while (count < max && oldest(s, &m) && m.time_ns <= upto_ns) {
+    while (count < max && bulk_allowed(s) && oldest(s, &m) && m.time_ns <= upto_ns) {
         s->apply->age_from = m.seq + 1;
         apply_dirty_stream(s);
         count++;
@@ -237,11 +236,13 @@ void apply_clock_expire(struct apply *a, struct reader fields)
     struct stream *s = apply_stream(a, c.stream);
     if (s == NULL) return;
     uint64_t max = c.max == 0 || c.max > EXPIRE_MAX ? EXPIRE_MAX : c.max;
-    uint64_t count = expire_own(s, max);
+    bulk_allow(a->state);
+    uint64_t count = bulk_removal_next(s); /* First, since a client waits for it. */
+    count += expire_own(s, max - count);
     if (count < max) count += expire_age(s, max - count);
     if (count < max) count += apply_publish_enforce(s, max - count);
     /* Each of these counts as one: the leader only wants to know whether it goes on. */
-    if (count < max && apply_sweep(s)) count++;
+    if (count < max && bulk_sweep_next(s)) count++;
     if (count < max && forget_ids(s)) count++;
     if (count < max && count_on(s)) count++;
     a->result.count = count;

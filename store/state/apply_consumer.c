@@ -114,7 +114,7 @@ static void update(struct apply *a,
         consumer_expire_pending(c, a->state->now_ns);
     consumer_revive(c, a->state->now_ns);
     if (c->refiltered != refiltered && c->stream->config.retention == RETENTION_INTEREST)
-        apply_sweep_begin(c->stream);
+        bulk_sweep_begin(c->stream, 1);
     apply_dirty_consumer(c);
     a->result.consumer = c;
     WATCH(a->state, consumer_updated, c);
@@ -174,8 +174,14 @@ void apply_consumer_delete(struct apply *a, struct reader fields)
     struct consumer *c = apply_consumer(a, command.stream, command.consumer);
     if (c == NULL) return;
     struct stream *s = c->stream;
+    /* Only the messages that this consumer still needed can have become unneeded. */
+    bool needed =
+        c->pending_count + c->given_up.count + c->num_pending != 0 || consumer_counting(c);
+    stream_seq from = c->refiltered == 0 ? c->ack_floor.sseq + 1 : 1;
     apply_consumer_drop(a->state, c);
-    if (s->config.retention == RETENTION_INTEREST) apply_sweep_begin(s);
+    if (s->config.retention != RETENTION_INTEREST) return;
+    if (needed || retention_unread(s) || state_level(a->state) < LEVEL_BULK)
+        bulk_sweep_begin(s, from);
 }
 
 void apply_consumer_pause(struct apply *a, struct reader fields)
@@ -207,7 +213,7 @@ void apply_consumer_reset(struct apply *a, struct reader fields)
     }
     apply_read(rc);
     c->refiltered++;
-    if (c->stream->config.retention == RETENTION_INTEREST) apply_sweep_begin(c->stream);
+    if (c->stream->config.retention == RETENTION_INTEREST) bulk_sweep_begin(c->stream, 1);
     apply_dirty_consumer(c);
     a->result.consumer = c;
     a->result.seq = c->delivered.sseq + 1;
@@ -465,10 +471,11 @@ static uint64_t ack_upto(struct consumer *c, const struct command_ack *command, 
 {
     (void)command;
     uint64_t count = given_up_find(&c->given_up, seq) != NULL ? ack_late(c, seq) : 0;
-    while (c->pending_count > 0 && c->pending[0].sseq <= seq) {
+    while (c->pending_count > 0 && c->pending[0].sseq <= seq && bulk_allowed(c->stream)) {
         stream_seq first = c->pending[0].sseq;
         c->counted.acked_again += c->pending[0].deliveries > 1;
         consumer_settle(c, first);
+        if (c->stream->config.retention != RETENTION_LIMITS) bulk_charge(c->stream, 1, 0);
         retention_release(c->stream, first);
         count++;
     }
@@ -528,6 +535,10 @@ void apply_consumer_ack(struct apply *a, struct reader fields)
     for (stream_seq seq = entry_next_seq(&command.seqs, &last); seq != 0;
          seq = entry_next_seq(&command.seqs, &last)) {
         uint64_t count = ack_kinds[kind](c, &command, seq);
+        bool all = kind == ACK_ALL ||
+                   (kind == ACK_TERM && count != 0 && ack_policy_all(c->config.ack_policy));
+        if (all && !bulk_allowed(c->stream) && c->pending_count > 0 && c->pending[0].sseq <= seq)
+            a->result.rest.from = seq;
         if (count == 0) continue;
         a->result.count += count;
         if (kind != ACK_NAK && kind != ACK_UNSENT) c->ack_floor.last_ns = s->now_ns;

@@ -277,7 +277,7 @@ static void consumer_follow(struct copy *c, bool recount)
     consumer_move_floor(k);
     if (recount) apply_read(consumer_recount(k));
     apply_dirty_consumer(k);
-    if (recount && c->from->config.retention == RETENTION_INTEREST) apply_sweep_begin(c->from);
+    if (recount && c->from->config.retention == RETENTION_INTEREST) bulk_sweep_begin(c->from, 1);
 }
 
 /* Finds the next message for the source up to `end`; returns false if there is none. How far one

@@ -70,6 +70,7 @@ static void entry_begin(struct state *s, log_index index, struct slice payload)
     if (h.time_ns > s->now_ns) s->now_ns = h.time_ns;
     age_clock_skip(&s->age, s->now_ns, h.skipped_ns);
     s->entry = (struct apply_entry){.index = index, .batches = r};
+    bulk_allow(s);
     WATCH(s, entry);
 }
 

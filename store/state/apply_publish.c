@@ -324,23 +324,24 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
 
 /* ---- what goes because this came ---- */
 
-void apply_publish_keep(struct stream *s, struct text subject, uint64_t keep)
+/* More than one message is too many only while a sweep follows a lowered limit, and the sweep
+ * removes what the allowance leaves. */
+void apply_publish_enforce_subject(struct stream *s, struct text subject)
 {
     struct store_subject row;
     stream_seq seq;
     int rc = store_subject_get(s->store, subject, &row);
     apply_read(rc);
     if (rc != 0) return;
-    for (uint64_t count = row.count; count > keep; count--) {
+    for (uint64_t i = 0; row.count - i > (uint64_t)s->config.max_msgs_per_subject; i++) {
         rc = store_subject_first(s->store, subject, &seq);
         apply_read(rc);
+        if (rc == 0 && i >= BULK_ALWAYS && !bulk_allowed(s)) {
+            bulk_sweep_request(s, seq);
+            return;
+        }
         if (rc != 0 || !apply_remove(s, seq, &subject)) return;
     }
-}
-
-void apply_publish_enforce_subject(struct stream *s, struct text subject)
-{
-    apply_publish_keep(s, subject, (uint64_t)s->config.max_msgs_per_subject);
 }
 
 bool apply_publish_over_limits(struct stream *s)
@@ -355,7 +356,8 @@ bool apply_publish_over_limits(struct stream *s)
 uint64_t apply_publish_enforce(struct stream *s, uint64_t max)
 {
     uint64_t count = 0;
-    while (count < max && apply_publish_over_limits(s)) {
+    while (count < max && (count < ENFORCE_MAX || bulk_allowed(s)) &&
+           apply_publish_over_limits(s)) {
         if (!apply_remove(s, stream_counts(s).first, NULL)) break;
         count++;
     }
@@ -375,17 +377,6 @@ struct text apply_publish_subject(const struct stream *s, struct text subject, c
     if ((s->apply->checks & CHECK_TRANSFORM) == 0) return subject;
     struct text mapped = transform_map(s->apply->transform, subject, room, LIMIT_SUBJECT_BYTES);
     return mapped.bytes != 0 ? mapped : subject;
-}
-
-/* Removes the subject's messages before seq. A subject with wildcards stands for all that it
- * matches: that is how a client purges many keys. */
-static void rollup_subject(struct stream *s, struct text subject, stream_seq seq, bool stored)
-{
-    stream_seq from = stream_counts(s).first;
-    if (subject_is_literal(subject))
-        apply_publish_keep(s, subject, stored ? 1 : 0);
-    else
-        (void)apply_remove_matching(s, subject, &from, seq, UINT64_MAX);
 }
 
 /* Does it take the place of all that is there? Also where there is no other subject. */
@@ -416,11 +407,13 @@ stream_seq apply_publish_take(struct stream *s, const struct command_publish *c,
     bool stored = m.seq != 0;
     if (!stored && state_level(s->state) < LEVEL_RETENTION) return seq;
     if (stored && (c->flags & PUBLISH_SCHEDULE)) apply_schedule_add(s, seq, c->due_ns);
-    if (c->flags & PUBLISH_UNSCHEDULE) apply_publish_keep(s, c->scheduler, 0);
+    if ((c->flags & PUBLISH_UNSCHEDULE) && subject_is_literal(c->scheduler))
+        bulk_remove(s, c->scheduler, seq + 1);
     if (all) {
-        apply_remove_below(s, seq);
+        bulk_remove(s, (struct text){0}, seq);
     } else if (c->flags & PUBLISH_ROLLUP_SUBJECT) {
-        rollup_subject(s, c->subject, seq, stored);
+        /* A subject with wildcards stands for all that it matches, so a client can purge keys. */
+        bulk_remove(s, c->subject, seq);
     }
     apply_publish_trim(s, c->subject);
     return seq;

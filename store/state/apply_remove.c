@@ -5,8 +5,6 @@
 
 #include "store/base/bug.h"
 #include "store/base/err.h"
-#include "store/state/level.h"
-#include "store/state/retention.h"
 
 #define SCAN_MAX 4096
 
@@ -51,11 +49,6 @@ static void tell(struct stream *s, stream_seq seq, struct text subject)
     }
 }
 
-static uint64_t bytes_if_counted(const struct stream *s)
-{
-    return s->apply->account->counted ? stream_counts(s).bytes : 0;
-}
-
 /* The subject is borrowed from the store and dies with the message, so consumers are told first. */
 static bool remove_with_subject(struct stream *s, stream_seq seq)
 {
@@ -81,13 +74,14 @@ static bool remove_plain(struct stream *s, stream_seq seq, struct text subject)
 
 bool apply_remove(struct stream *s, stream_seq seq, const struct text *subject)
 {
-    uint64_t before = bytes_if_counted(s);
+    uint64_t before = store_stream_bytes(s->store);
     bool removed = subject == NULL && subject_needed(s, seq)
                        ? remove_with_subject(s, seq)
                        : remove_plain(s, seq, subject == NULL ? (struct text){0} : *subject);
     if (!removed) return false;
+    bulk_charge(s, 1, before - store_stream_bytes(s->store));
     s->apply->removed = true;
-    apply_counted(s, before, bytes_if_counted(s));
+    apply_counted(s, before, store_stream_bytes(s->store));
     return true;
 }
 
@@ -120,7 +114,7 @@ static bool somebody_lags(struct stream *s, stream_seq below)
 
 uint64_t apply_remove_below(struct stream *s, stream_seq seq)
 {
-    uint64_t before = bytes_if_counted(s);
+    uint64_t before = store_stream_bytes(s->store);
     bool all = seq > stream_counts(s).last; /* nothing is left to wait for: no need to look at it */
     bool each = !all && somebody_lags(s, seq) && !BUG_PURGE_NOT_COUNTED;
     uint64_t count = store_remove_below(s->store, seq, each ? gone_undelivered : NULL, s);
@@ -132,7 +126,7 @@ uint64_t apply_remove_below(struct stream *s, stream_seq seq)
         if (consumer_removed_upto(c, seq - 1) || waited) apply_dirty_consumer(c);
     }
     s->apply->removed = true;
-    apply_counted(s, before, bytes_if_counted(s));
+    apply_counted(s, before, store_stream_bytes(s->store));
     return count;
 }
 
@@ -143,15 +137,17 @@ uint64_t apply_remove_matching(struct stream *s,
                                uint64_t max)
 {
     struct store_msg m;
-    uint64_t count = 0, before = bytes_if_counted(s);
-    while (count < max && *from < below) {
+    uint64_t count = 0, before = store_stream_bytes(s->store);
+    while (count < max && *from < below && bulk_allowed(s)) {
         stream_seq at = *from;
         int rc = store_next(s->store, &at, &filter, 1, SCAN_MAX, &s->state->cursor, &m);
         apply_read(rc == E_AGAIN ? 0 : rc);
         *from = rc == 0 ? m.seq : at;
         if (rc == E_AGAIN) continue;
-        if (rc != 0 || m.seq >= below) break;
+        if (rc != 0) *from = below;
+        if (*from >= below) break;
         *from = m.seq + 1;
+        bulk_charge(s, 1, store_msg_bytes(&m));
         if (!BUG_PURGE_NOT_COUNTED) tell(s, m.seq, m.subject);
         rc = store_remove(s->store, *from - 1);
         apply_read(rc);
@@ -162,63 +158,6 @@ uint64_t apply_remove_matching(struct stream *s,
     if (*from > below) *from = below;
     if (count == 0) return 0;
     s->apply->removed = true;
-    apply_counted(s, before, bytes_if_counted(s));
+    apply_counted(s, before, store_stream_bytes(s->store));
     return count;
-}
-
-/* ---- sweeps ---- */
-
-/* Is there a message of the subject too many? The oldest ones are met first. */
-static bool surplus(struct stream *s, struct text subject)
-{
-    struct store_subject row;
-    if (s->config.max_msgs_per_subject <= 0) return false;
-    int rc = store_subject_get(s->store, subject, &row);
-    apply_read(rc);
-    return rc == 0 && row.count > (uint64_t)s->config.max_msgs_per_subject;
-}
-
-#define SWEEP_SPAN 8192 /* sequences that one command passes */
-
-bool apply_sweep(struct stream *s)
-{
-    struct stream_apply *apply = s->apply;
-    struct store_counts counts = stream_counts(s);
-    struct store_msg m;
-    stream_seq from = apply->sweep_from;
-    if (from == 0) return false;
-    if (from < counts.first) from = counts.first;
-    stream_seq end = counts.last + 1;
-    if (end > from + SWEEP_SPAN) end = from + SWEEP_SPAN;
-    stream_seq next = end; /* of the next part */
-    while (from < end) {
-        stream_seq at = from;
-        int rc = store_next(s->store, &at, NULL, 0, SCAN_MAX, &s->state->cursor, &m);
-        apply_read(rc == E_AGAIN ? 0 : rc);
-        from = rc == 0 ? m.seq + 1 : at;
-        if (rc == E_AGAIN) continue;
-        if (rc != 0 || m.seq >= end) { /* a gap takes no parts, whatever its width */
-            if (state_level(s->state) >= LEVEL_SWEEP) next = rc == 0 ? m.seq : counts.last + 1;
-            break;
-        }
-        if (surplus(s, m.subject) || retention_obsolete(s, m.seq, m.subject))
-            apply_remove(s, from - 1, NULL);
-    }
-    apply->sweep_from = next > counts.last ? 0 : next;
-    if (apply->sweep_from == 0) apply->held_from = 0;
-    apply_dirty_stream(s);
-    if (apply->sweep_from != 0) apply_clock_due(s, apply_clock_age(s->state));
-    return true;
-}
-
-void apply_sweep_begin(struct stream *s)
-{
-    struct store_counts counts = stream_counts(s);
-    if (s->config.retention == RETENTION_INTEREST && retention_unread(s)) {
-        apply_remove_below(s, counts.last + 1);
-        return;
-    }
-    if (s->config.retention != RETENTION_INTEREST && s->config.max_msgs_per_subject <= 0) return;
-    s->apply->sweep_from = counts.first;
-    (void)apply_sweep(s);
 }

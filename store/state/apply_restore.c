@@ -174,6 +174,8 @@ static int restore_consumer(struct apply *a, struct stream *s, struct reader r)
     /* A client's bytes: what is pending may not match its filters, though they say that these never
      * changed. Then it would hear of what goes on some nodes only (audience.c). */
     if (c->refiltered == 0 && state_level(a->state) >= LEVEL_RESTORE) c->refiltered = 1;
+    audience_remove(c);
+    audience_add(c);
     if (!whole || !consumer_sound(c)) {
         apply_consumer_drop(a->state, c);
         return apply_fail(a, JS_STREAM_RESTORE, "a consumer is malformed");

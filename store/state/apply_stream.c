@@ -218,7 +218,7 @@ void apply_stream_change(struct stream *s, struct stream_config *config)
                 (per_subject <= 0 || s->config.max_msgs_per_subject < per_subject);
     store_stream_history(s->store, apply_stream_history(&s->config));
     apply_publish_enforce(s, ENFORCE_MAX);
-    if (less || (was_limits && !list_empty(&s->consumer_list))) apply_sweep_begin(s);
+    if (less || (was_limits && !list_empty(&s->consumer_list))) bulk_sweep_begin(s, 1);
     apply_clock_refresh(s);
 }
 
@@ -258,10 +258,11 @@ void apply_stream_update(struct apply *a, struct reader fields)
         a->stream = s->id;
         bool was_limits = s->config.retention == RETENTION_LIMITS;
         apply_stream_change(s, &config);
+        if (apply_publish_over_limits(s)) a->state->deferred = true;
         /* Not in apply_stream_change: a backup without consumers keeps its messages. */
         if (was_limits && s->config.retention == RETENTION_INTEREST &&
             list_empty(&s->consumer_list) && state_level(a->state) >= LEVEL_RETENTION)
-            apply_sweep_begin(s);
+            bulk_sweep_begin(s, 1);
         a->result.stream = s;
         WATCH(a->state, stream_updated, s);
     }
@@ -370,9 +371,10 @@ static void purge_all(struct apply *a, struct stream *s, stream_seq below)
     bool whole = below > stream_counts(s).last; /* nothing is looked at */
     bool part = !whole && below > first + PURGE_FRONT_SPAN;
     stream_seq upto = part ? first + PURGE_FRONT_SPAN : below;
-    a->result.count = apply_remove_below(s, upto);
+    a->result.count = bulk_remove_front(s, upto);
     consumers_jump(s);
-    if (upto < below) a->result.rest = (struct apply_rest){.from = upto, .below = below};
+    first = stream_counts(s).first;
+    if (first < below) a->result.rest = (struct apply_rest){.from = first, .below = below};
 }
 
 /* Where the next part begins. That is no outcome, only for who proposes it: so it may depend on how
@@ -410,10 +412,8 @@ purge_filtered(struct apply *a, struct stream *s, struct text filter, struct app
     uint64_t count = apply_remove_matching(s, filter, &rest.from, below, max);
     a->result.count = count;
     rest.left -= count;
-    /* Unless `max` ended the scan, where it stopped depends on this replica's blocks. */
-    stream_seq done = count == max ? rest.from : below;
     if (state_level(s->state) >= LEVEL_CONSUMERS)
-        consumers_jump_within(s, filter, purge_kept(s, filter, done));
+        consumers_jump_within(s, filter, purge_kept(s, filter, rest.from));
     if (rest.from < rest.below && rest.left > 0) rest.from = purge_on_from(s, filter, rest.from);
     if (rest.from < rest.below && rest.left > 0) a->result.rest = rest;
 }

@@ -14,7 +14,9 @@
  *      its position; copied messages follow the rules of published ones; a start beyond the end;
  *      filters that overlap in part; a moved push consumer; a fired message leaves a schedule on
  *      its target; storage_limits.h: limits of the whole cluster; reply subjects in the log
- *      (COMMAND_REPLY) */
+ *      (COMMAND_REPLY); bulk.h: large removals in pieces; an account's max_consumers counts per
+ *      stream; a restore keeps message ids, given-up messages and source positions; a message for
+ *      a pull without acks is pending until it is sent */
 #include "store/state/level.h"
 
 const struct level_build level_build = {

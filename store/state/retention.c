@@ -117,7 +117,5 @@ void retention_reader_left(struct stream *s, stream_seq copied)
     if (s->config.retention == RETENTION_LIMITS || !full_rules(s)) return;
     if (from > stream_counts(s).last) return;
     if (apply->held_from == 0 || from < apply->held_from) apply->held_from = from;
-    if (apply->sweep_from == 0 || from < apply->sweep_from) apply->sweep_from = from;
-    apply_dirty_stream(s);
-    apply_clock_due(s, apply_clock_age(s->state));
+    bulk_sweep_request(s, from);
 }

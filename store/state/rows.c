@@ -17,6 +17,7 @@
  *                                of sseq, cseq, first_cseq, deliveries (0: level 3), i64 time, i64 delay
  *   l u32 stream u32 consumer    u32 count, varint distances: last_per_subject, written when it changes
  *   u u32 stream u32 consumer    level 4: given_up.h, written when it changes
+ *   b u32 stream                 level 4: bulk.h
  *   d u32 stream u64 chunk       dedup.c
  *   x u32 stream i64 due u64 seq nothing: a message with a TTL, due on the age clock
  *   t u32 stream i64 due u64 seq nothing: a message that is a schedule, due as entries' time
@@ -214,6 +215,23 @@ static void save_expiry(struct save *v, char letter, struct stream *s, struct ex
     expiry_saved(e);
 }
 
+static struct key key_bulk(const struct stream *s)
+{
+    struct key k = key_of('b');
+    key_add(&k, s->id, 4);
+    return k;
+}
+
+static void save_bulk(struct save *v, struct stream *s)
+{
+    struct bulk *b = &s->apply->bulk;
+    struct key k = key_bulk(s);
+    bool was_saved = b->saved;
+    b->saved = bulk_save(b, begin(v));
+    if (b->saved) put(v, k);
+    if (was_saved && !b->saved) store_del(v->state->store, key_text(&k));
+}
+
 static void save_stream(struct save *v, struct stream *s)
 {
     struct stream_apply *apply = s->apply;
@@ -222,6 +240,7 @@ static void save_stream(struct save *v, struct stream *s)
     dedup_save(&apply->dedup, (struct dedup_rows){put_chunk, del_chunk, &rows});
     save_expiry(v, 'x', s, &apply->expiry);
     save_expiry(v, 't', s, &apply->schedules);
+    save_bulk(v, s);
     struct key k = key_of('s');
     key_add(&k, s->id, 4);
     struct writer *w = begin(v);
@@ -380,6 +399,7 @@ void rows_drop_stream(struct stream *s)
     key_add(&k, s->id, 4);
     gone(s->state, k);
     dedup_drop(&s->apply->dedup, (struct dedup_rows){.del = gone_chunk, .ctx = s});
+    if (s->apply->bulk.saved) gone(s->state, key_bulk(s));
     drop_expiry(s, 'x', &s->apply->expiry);
     drop_expiry(s, 't', &s->apply->schedules);
 }

@@ -140,6 +140,14 @@ static int load_stream(struct state *s, struct text key, struct reader *r)
     return 0;
 }
 
+static int load_bulk(struct state *s, struct text key, struct reader *r)
+{
+    struct stream *stream = stream_of(s, key);
+    if (stream == NULL) return E_CORRUPT;
+    bulk_load(&stream->apply->bulk, r);
+    return 0;
+}
+
 static int load_chunk(struct state *s, struct text key, struct reader *r)
 {
     struct stream *stream = stream_of(s, key);
@@ -265,6 +273,7 @@ static const struct table tables[] = {
     {"d", "message ids", 13, load_chunk},   {"x", "expiry", 21, load_expiry},
     {"t", "schedule", 21, load_expiry},     {"c", "consumer", 9, load_consumer},
     {"l", "consumer's list", 9, load_list}, {"u", "consumer's given-up messages", 9, load_given_up},
+    {"b", "bulk work", 5, load_bulk},
 };
 
 static void visit(void *ctx, struct text key, struct text value)
@@ -296,7 +305,8 @@ static bool may_be_due(const struct stream *s)
 {
     const struct stream_apply *apply = s->apply;
     return s->config.max_age_ns > 0 || s->config.max_msgs > 0 || s->config.max_bytes > 0 ||
-           apply->expiry.count > 0 || apply->sweep_from != 0 || apply->counting ||
+           apply->expiry.count > 0 || apply->sweep_from != 0 ||
+           !list_empty(&apply->bulk.removals) || apply->counting ||
            apply->dedup.head != apply->dedup.tail;
 }
 

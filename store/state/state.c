@@ -24,6 +24,7 @@ int state_open(const struct state_options *o, struct state **out)
     s->store = o->store;
     s->watcher = o->watcher;
     s->at = o->at;
+    s->allowance_full = o->allowance;
     s->next_account = s->next_stream = s->next_consumer = s->level = 1;
     s->limits = (struct server_limits){-1, -1};
     map_init(&s->accounts, 0, account_name);

@@ -16,7 +16,8 @@
 
 struct state;
 
-/* What a purge has still to do: whoever proposed it goes on with this. from 0: nothing. */
+/* What a purge, or an ack of all messages up to `from`, has still to do: whoever proposed it goes
+ * on with this. from 0: nothing. */
 struct apply_rest {
     uint64_t from, below, left;
 };
@@ -29,7 +30,9 @@ struct apply_result {
     struct text val;    /* a counter's new total */
     struct text unstored; /* a publish whose stream is gone: its command's fields */
     bool duplicate, created;
+    bool deferred; /* The command left removals to the background. */
     struct apply_rest rest;
+    uint64_t removal; /* A rollup is complete when stream_removals_completed reaches this. */
     struct stream *stream;     /* create, update */
     struct consumer *consumer; /* create, update */
 };
@@ -104,6 +107,7 @@ struct state_options {
     struct store *store;
     struct store_at at;
     const struct state_watcher *watcher;
+    int64_t allowance; /* For tests: another allowance (bulk.h), the same on all replicas. */
 };
 /* Loads all streams and consumers from the store's rows. E_CORRUPT with a log line. */
 NODISCARD int state_open(const struct state_options *o, struct state **out);

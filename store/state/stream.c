@@ -32,6 +32,7 @@ struct stream *stream_new(struct state *state,
     list_init(&s->locals);
     list_init(&s->apply->readers);
     dedup_init(&s->apply->dedup);
+    bulk_init(&s->apply->bulk);
     stream_configure(s, config);
     return s;
 }
@@ -42,6 +43,7 @@ void stream_free(struct stream *s)
     list_remove(&s->apply->dirty);
     dedup_free(&s->apply->dedup);
     audience_free(&s->apply->audience);
+    bulk_free(&s->apply->bulk);
     expiry_free(&s->apply->expiry);
     expiry_free(&s->apply->schedules);
     free(s->apply->last_msg_id);

@@ -95,6 +95,10 @@ struct stream_source_info
 stream_source_info(const struct stream *s, size_t i, const struct stream *origin);
 
 struct store_counts stream_counts(const struct stream *s);
+/* Returns the number of the last recorded removal that is complete (bulk.h). */
+uint64_t stream_removals_completed(const struct stream *s);
+/* Returns whether messages are still being removed in the background. */
+bool stream_settling(struct stream *s);
 /* Comes back from a backup, and isn't complete. */
 bool stream_restoring(const struct stream *s);
 struct consumer *stream_consumer(const struct stream *s, struct text name);

@@ -15,7 +15,8 @@ def ready(env):
     nodes = three(env)
     make(nodes[0])
     eventually(lambda: all("Feature level 4" in n.log() for n in nodes), 20, "the feature level")
-    leader = nodes[0].client().api("STREAM.INFO.S")["cluster"]["leader"]
+    for node in nodes:  # Afterwards each node has applied the stream.
+        leader = node.client().api("STREAM.INFO.S")["cluster"]["leader"]
     return [n for n in nodes if n.name != leader]
 
 

@@ -19,6 +19,7 @@ struct state_world {
     struct slice entries[WORLD_ENTRIES_MAX + 1]; /* by index */
     log_index last;
     bool flushing;
+    int64_t allowance; /* As in state_options; it takes effect at the next crash. */
     /* the last result, and what the watcher heard since state_world_forget */
     struct apply_result result;
     char detail[512];

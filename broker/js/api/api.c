@@ -15,10 +15,12 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/local_consumer.h"
 #include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/unreadable.h"
 #include "broker/js/stream/publish_headers.h"
 
 #define API_HEAD_BYTES 8 /* $JS.API. */
 #define API_TIMELY_NS (5 * NS_PER_S) /* so long clients wait for an answer */
+#define API_SETTLE_NS (3 * NS_PER_S) /* Then the answer is sent while removals continue. */
 #define API_LOOKS_FEW 1024 /* of a command; they take 0.3 ms at most */
 
 /* clang-format off */
@@ -26,7 +28,7 @@ static const struct api_endpoint api_endpoints[] = {
     /* after $JS.API.                flags                                   answer type                          handler */
     {"INFO",                         0,                                      "account_info_response",             api_account_info},
     {"STREAM.CREATE.*",              API_BODY_REQUIRED,                      "stream_create_response",            api_stream_create},
-    {"STREAM.UPDATE.*",              API_BODY_REQUIRED | API_TIMELY,         "stream_update_response",            api_stream_update},
+    {"STREAM.UPDATE.*",              API_BODY_REQUIRED | API_TIMELY | API_SETTLED, "stream_update_response",            api_stream_update},
     {"STREAM.NAMES",                 0,                                      "stream_names_response",             api_stream_names},
     {"STREAM.LIST",                  0,                                      "stream_list_response",              api_stream_list},
     {"STREAM.INFO.*",                API_STREAM,                             "stream_info_response",              api_stream_info},
@@ -46,7 +48,7 @@ static const struct api_endpoint api_endpoints[] = {
     {"CONSUMER.NAMES.*",             API_STREAM,                             "consumer_names_response",           api_consumer_names},
     {"CONSUMER.LIST.*",              API_STREAM,                             "consumer_list_response",            api_consumer_list},
     {"CONSUMER.INFO.*.*",            API_STREAM | API_CONSUMER | API_BODY_NONE, "consumer_info_response",         api_consumer_info},
-    {"CONSUMER.DELETE.*.*",          API_STREAM | API_CONSUMER | API_BODY_NONE | API_TIMELY, "consumer_delete_response", api_consumer_delete},
+    {"CONSUMER.DELETE.*.*",          API_STREAM | API_CONSUMER | API_BODY_NONE | API_TIMELY | API_SETTLED, "consumer_delete_response", api_consumer_delete},
     {"CONSUMER.PAUSE.*.*",           API_STREAM | API_CONSUMER | API_TIMELY, "consumer_pause_response",           api_consumer_pause},
     {"CONSUMER.RESET.*.*",           API_STREAM | API_CONSUMER | API_TIMELY, "consumer_reset_response",           api_consumer_reset},
     {"CONSUMER.UNPIN.*.*",           API_STREAM | API_CONSUMER,              "consumer_unpin_response",           api_consumer_unpin},
@@ -184,6 +186,28 @@ bool api_decode(struct api_call *c, const struct json_in_table *table, void *out
 
 /* ---- proposals ---- */
 
+/* Answers a request that was carried out, once its stream has no more messages to remove. */
+static void api_settle(struct js_read *r)
+{
+    struct api_call *c = CONTAINER_OF(r, struct api_call, read);
+    struct engine *e = c->engine;
+    if (!e->started) {
+        api_release(c);
+        return;
+    }
+    struct stream *s = api_find_stream(e, c->account, c->tokens[0]);
+    r->done = api_settle;
+    if (s != NULL && stream_settling(s) && env_mono(e->o.env).ns - c->since.ns < API_SETTLE_NS &&
+        unreadable_again(e, r))
+        return;
+    if (c->result == NULL)
+        api_success(c);
+    else if (s == NULL)
+        api_fail(c, JS_STREAM_NOT_FOUND, "");
+    else
+        c->result(c, &(struct apply_result){.stream = s});
+}
+
 static void api_proposed(struct proposal *p, const void *result)
 {
     struct api_call *c = CONTAINER_OF(p, struct api_call, proposal);
@@ -193,6 +217,8 @@ static void api_proposed(struct proposal *p, const void *result)
         api_release(c);
     } else if (r->error != JS_OK) {
         api_fail(c, r->error, r->detail);
+    } else if (r->deferred && (c->endpoint->flags & API_SETTLED) != 0) {
+        api_settle(&c->read);
     } else if (c->result == NULL) {
         api_success(c);
     } else {

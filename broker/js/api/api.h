@@ -20,6 +20,7 @@ enum api_flag {
     API_CLUSTER = 16,      /* 10010 on a single node */
     API_SYSTEM = 32,       /* for the system account */
     API_TIMELY = 64,       /* not done any more when its client has given up: 10008 */
+    API_SETTLED = 128,     /* The answer waits for removals in the background. */
 };
 struct api_call;
 struct api_endpoint {

@@ -101,7 +101,7 @@ static struct origin_answers *origin_of(struct engine *e, node_id id, uint64_t i
 static bool answer_write(struct engine *e, const struct state_reply *reply, struct writer *w)
 {
     const struct apply_result *r = reply->result;
-    if (r->rest.from != 0) return false;
+    if (r->rest.from != 0 || r->removal != 0) return false;
     if (reply->type == COMMAND_ACK) return r->error == JS_OK;
     if (reply->type != COMMAND_PUBLISH && reply->type != COMMAND_ATOMIC)
         return api_answer_result(e, reply->note.about, r, w);

@@ -36,6 +36,7 @@ struct ack_batch {
     struct engine *engine;
     struct list replies;
     struct js_consumer *naked; /* NULL: this is no NAK that pull requests come behind */
+    uint32_t stream, consumer;
 };
 
 /* ---- answers ---- */
@@ -68,6 +69,13 @@ static void ack_batch_done(struct proposal *p, const void *result)
     struct ack_batch *b = CONTAINER_OF(p, struct ack_batch, proposal);
     struct engine *e = b->engine;
     const struct apply_result *r = result;
+    if (e->started && r->rest.from != 0) { /* A large ack of all takes several commands. */
+        struct command_ack c = {
+            .stream = b->stream, .consumer = b->consumer, .kind = ACK_ALL, .seq_count = 1};
+        entry_put_ack(propose_open(e->o.group, 80), &c, &r->rest.from);
+        propose_close(e->o.group, p);
+        return;
+    }
     replies_end(e, &b->replies, r->error == JS_OK);
     if (b->naked != NULL) {
         pull_naked(b->naked);
@@ -79,11 +87,17 @@ static void ack_batch_done(struct proposal *p, const void *result)
 
 /* NULL when nobody waits: then the result isn't wanted. */
 static struct proposal *
-ack_batch_new(struct engine *e, struct list *replies, struct js_consumer *naked)
+ack_batch_new(struct js_consumer *jc, struct list *replies, struct js_consumer *naked)
 {
-    if (list_empty(replies) && naked == NULL) return NULL;
+    struct engine *e = jc->engine;
+    const struct consumer *c = jc->consumer;
+    bool parts =
+        ack_policy_all(c->config.ack_policy) && c->stream->config.retention != RETENTION_LIMITS;
+    if (list_empty(replies) && naked == NULL && !parts) return NULL;
     struct ack_batch *b = check_alloc(sizeof *b);
     b->engine = e;
+    b->stream = c->stream->id;
+    b->consumer = c->id;
     b->naked = naked == NULL ? NULL : engine_consumer_ref(naked);
     b->proposal.done = ack_batch_done;
     list_init(&b->replies);
@@ -107,7 +121,7 @@ static void ack_propose(struct js_consumer *jc,
     c.consumer = jc->consumer->id;
     entry_put_ack(propose_open(e->o.group, 64 + c.reason.bytes + 10 * (size_t)c.seq_count), &c,
                   seqs);
-    struct proposal *waiting = ack_batch_new(e, replies, at_once ? jc : NULL);
+    struct proposal *waiting = ack_batch_new(jc, replies, at_once ? jc : NULL);
     propose_close(e->o.group, waiting);
     if (waiting == NULL) return;
     LIST_FOREACH (n, &CONTAINER_OF(waiting, struct ack_batch, proposal)->replies) {

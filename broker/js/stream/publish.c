@@ -34,6 +34,7 @@ struct publish {
     struct account *account;
     struct trace *trace; /* hears what came of it */
     struct text tail; /* of the PubAck behind the sequence, owned; at NULL: nothing special */
+    uint64_t removal, seq; /* While its PubAck waits for a rollup. */
     uint16_t ticket;  /* reply_note.h */
     size_t reply_bytes;
     char reply[];
@@ -186,6 +187,12 @@ static void publish_done(struct proposal *proposal, const void *result)
     const struct apply_result *r = result;
     struct text to = {.at = p->reply, .bytes = p->reply_bytes};
     if (p->trace != NULL) publish_traced(p, r);
+    if (e->started && to.bytes != 0 && r->removal != 0) {
+        p->removal = r->removal;
+        p->seq = r->seq;
+        list_push_back(&p->stream->rollups, &p->node);
+        return;
+    }
     if (e->started && to.bytes != 0) {
         if (r->error == JS_OK) {
             publish_ack(p, r);
@@ -197,6 +204,17 @@ static void publish_done(struct proposal *proposal, const void *result)
         }
     }
     publish_free(p);
+}
+
+void publish_rollups_done(struct js_stream *js, uint64_t completed)
+{
+    LIST_FOREACH_SAFE (n, next, &js->rollups) {
+        struct publish *p = CONTAINER_OF(n, struct publish, node);
+        if (p->removal > completed) return;
+        list_remove(n);
+        if (js->engine->started) publish_ack(p, &(struct apply_result){.seq = p->seq});
+        publish_free(p);
+    }
 }
 
 /* ---- a message ---- */

@@ -94,6 +94,7 @@ static void describe_stream(struct writer *out, struct stream *s)
     const uint64_t numbers[] = {x->dedup.tail - x->dedup.head, x->age_from, x->sweep_from,
                                 x->checks, deadlines(s, &x->expiry), deadlines(s, &x->schedules)};
     writer_put(out, numbers, sizeof numbers);
+    (void)bulk_save(&x->bulk, out);
     for (size_t i = 0; i < x->source_count; i++)
         writer_u64(out, x->sources[i].seq);
     describe_messages(out, s);
@@ -186,7 +187,8 @@ static void b_open(void)
         .env = b.env, .kv = mem_kv_open(b.kv), .budget_bytes = one_in(2) ? 1 : MIB(1)};
     struct store_at at;
     assert_int_equal(store_open(&so, &b.store, &at), 0);
-    struct state_options o = {.env = b.env, .store = b.store, .at = at, .watcher = &b.watcher};
+    struct state_options o = {
+        .env = b.env, .store = b.store, .at = at, .watcher = &b.watcher, .allowance = a.allowance};
     assert_int_equal(state_open(&o, &b.state), 0);
     b.last = at.index;
     b.flushing = false;
@@ -604,6 +606,8 @@ static void history(void)
     mood.body = mood.lengthy ? BODY_MAX : 60;
     mood.burst = mood.lengthy ? 300 : 30;
     state_world_open(&a);
+    a.allowance = seed % 2 == 0 ? 0 : 12; /* Then most bulk work takes several pieces. */
+    state_world_crash(&a);
     b = (struct state_world){.env = step_env_new(seed), .kv = mem_kv_new()};
     b.watcher = (struct state_watcher){.stream_deleted = end_locals};
     b_open();

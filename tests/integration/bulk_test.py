@@ -1,0 +1,55 @@
+"""bulk_test - a request that removes many messages takes several pieces, and is answered when all are done."""
+import pytest
+
+COUNT = 30_000  # Several times what one piece removes.
+ROLLUP = {"Nats-Rollup": "sub"}
+
+
+def filled(env, subjects=3, **config):
+    c = env.server().client()
+    config = {"name": "S", "subjects": ["s.>"], "allow_rollup_hdrs": True, **config}
+    c.api("STREAM.CREATE.S", config)
+    if config.get("retention", "limits") != "limits":
+        create(c, "reader", ack_policy="all" if config["retention"] == "interest" else "explicit")
+    c.send(b"".join(b"PUB s.%d 1\r\nx\r\n" % (i % subjects) for i in range(COUNT - 1)))
+    c.js_pub(f"s.{(COUNT - 1) % subjects}", b"x", timeout=30)
+    return c, config
+
+
+def create(c, name, **config):
+    c.api(f"CONSUMER.CREATE.S.{name}",
+          {"stream_name": "S", "config": {"durable_name": name, "max_ack_pending": -1, **config}})
+
+
+def messages(c):
+    return c.api("STREAM.INFO.S")["state"]["messages"]
+
+
+@pytest.mark.parametrize("subject,headers,left", [
+    ("s.0", ROLLUP, COUNT // 2 + 1), ("s.*", ROLLUP, 1), ("s.0", {"Nats-Rollup": "all"}, 1)])
+def test_a_rollup_is_acknowledged_when_it_is_complete(env, subject, headers, left):
+    c, _ = filled(env, 2, republish={"src": "s.>", "dest": "seen.>"})
+    assert c.js_pub(subject, b"new", headers=headers, timeout=30)["seq"] == COUNT + 1
+    assert messages(c) == left
+
+
+@pytest.mark.parametrize("limit,left", [("max_msgs_per_subject", 30), ("max_msgs", 10)])
+def test_a_lowered_limit_is_answered_when_it_holds(env, limit, left):
+    c, config = filled(env)
+    assert c.api("STREAM.UPDATE.S", {**config, limit: 10})["state"]["messages"] == left
+
+
+def test_a_deleted_consumer_takes_its_messages_with_it(env):
+    c, _ = filled(env, retention="interest")
+    create(c, "other", ack_policy="explicit", filter_subject="s.1")
+    c.api("CONSUMER.DELETE.S.reader")
+    assert messages(c) == COUNT // 3
+
+
+def test_an_ack_of_all_is_confirmed_when_all_are_removed(env):
+    env.only_gannet()
+    c, _ = filled(env, retention="interest")
+    last = c.fetch("S", "reader", COUNT, timeout=60)[-1]
+    c.double_ack(last, timeout=30)
+    assert messages(c) == 0
+    assert c.api("CONSUMER.INFO.S.reader")["num_ack_pending"] == 0
