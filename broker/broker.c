@@ -262,6 +262,12 @@ static void on_client(void *ctx, const struct conn *c, bool connected)
     if (b->sys != NULL) sys_client_event(b->sys, c, connected);
 }
 
+static void on_replicas(void *ctx, struct json_out *j)
+{
+    struct broker *b = ctx;
+    monitor_js_replicas(&b->monitor, j);
+}
+
 static void on_pressure(void *ctx, bool hold)
 {
     struct broker *b = ctx;
@@ -357,6 +363,7 @@ static void open_engine(struct broker *b)
                                            .duplicates_ns = o->js_duplicate_window_ns},
                                 .pressure = on_pressure,
                                 .allowed = on_allowed,
+                                .write_replicas = on_replicas,
                                 .ctx = b};
     b->engine = engine_new(&eo);
     engine_start(b->engine);
@@ -380,6 +387,7 @@ static int open_monitor(struct broker *b)
                                   .start = env_mono(env),
                                   .start_ns = env_wall_ns(env),
                                   .config_ns = env_wall_ns(env)};
+    monitor_start(&b->monitor);
     b->sys = sys_new(&b->monitor);
     int rc = 0;
     if (b->o->http_port >= 0) rc = http_open(&b->monitor, b->o->net, false, &b->http);
@@ -541,6 +549,7 @@ static void broker_closed(struct env_defer *d)
     b->sys = NULL;
     imports_free(b->imports);
     if (b->engine != NULL) engine_free(b->engine);
+    monitor_stop(&b->monitor);
     if (b->parts.cluster != NULL) relay_on(b->parts.cluster, NULL, NULL);
     interest_free(b->interest);
     b->interest = NULL;

@@ -653,23 +653,3 @@ void router_stats(const struct router *r, struct router_stats *out)
     }
     if (out->matches != 0) out->avg_fanout = (double)fanout / (double)out->matches;
 }
-
-void router_subs_each(struct router *r,
-                      struct account *a,
-                      void (*each)(void *ctx, struct sub *s),
-                      void *ctx)
-{
-    (void)r;
-    struct account_router *ar = a->router;
-    if (ar == NULL) return;
-    LIST_FOREACH (node, &ar->trie.nodes) {
-        struct trie_node *n = CONTAINER_OF(node, struct trie_node, in_trie);
-        for (uint32_t i = 0; i < n->plain.sub_count; i++)
-            each(ctx, n->plain.subs[i]);
-        LIST_FOREACH (group, &n->groups) {
-            struct trie_bag *bag = CONTAINER_OF(group, struct trie_bag, in_node);
-            for (uint32_t i = 0; i < bag->sub_count; i++)
-                each(ctx, bag->subs[i]);
-        }
-    }
-}

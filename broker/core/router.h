@@ -139,5 +139,3 @@ struct router_stats {
 };
 /* Of all accounts. */
 void router_stats(const struct router *r, struct router_stats *out);
-/* Every local subscription of an account, in no useful order. Nothing may change meanwhile. */
-void router_subs_each(struct router *r, struct account *a, void (*each)(void *ctx, struct sub *s), void *ctx);

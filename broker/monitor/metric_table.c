@@ -7,6 +7,7 @@
 
 #include <math.h>
 
+#include "broker/js/api/js_info.h"
 #include "broker/monitor/monitor.h"
 
 #define GNATSD "gnatsd_"
@@ -289,7 +290,7 @@ static size_t consumer_rows(const struct metric_input *in, struct metric *out)
         GAUGE_ALSO(JETSTREAM, "consumer_num_ack_pending", c->pending_count, "Messages delivered and not yet acknowledged."),
         GAUGE("consumer_num_redelivered", c->redelivered, "Unacknowledged messages that were delivered more than once."),
         GAUGE_ALSO(JETSTREAM, "consumer_num_pending", c->num_pending, "Messages not yet delivered."),
-        GAUGE("consumer_num_waiting", checks_waiting(c), "Waiting pull requests: all on the leader, those of its own clients on a follower."),
+        GAUGE("consumer_num_waiting", js_info_waiting(c), "Waiting pull requests: all on the leader, those of its own clients on a follower."),
         GAUGE("consumer_last_delivery_seconds", seconds_since(in, c->delivered.last_ns), "Time since the last delivery. Absent before the first."),
         GAUGE("consumer_last_ack_seconds", seconds_since(in, c->ack_floor.last_ns), "Time since the last acknowledgement. Absent before the first."),
         UNTYPED("gannet_consumer_redelivered", c->counted.redelivered, "Redeliveries since this node started."),

@@ -576,7 +576,6 @@ struct sys *sys_new(struct monitor *m)
     struct sys *s = check_alloc(sizeof *s);
     s->m = m;
     s->account = accounts_system(m->o->accounts);
-    monitor_start(m);
     list_init(&s->users);
     sys_replies_init(&s->replies, m);
     map_init(&s->changed, 0, NULL);
@@ -611,7 +610,6 @@ void sys_free(struct sys *s)
     env_timer_stop(&s->changes);
     map_free(&s->changed);
     sys_replies_close(&s->replies);
-    monitor_stop(s->m);
     for (size_t i = 0; i < ARRAY_COUNT(s->subs); i++)
         router_unsubscribe(s->m->router, &s->subs[i].sub);
     while ((at = list_pop_front(&s->users)) != NULL) {

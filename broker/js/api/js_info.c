@@ -29,44 +29,6 @@ void js_info_peer_id(const char *name, char *out)
     out[8] = '\0';
 }
 
-static const struct group_peer_status *
-info_status(const struct group_peer_status *peers, size_t count, node_id id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (peers[i].id == id) return &peers[i];
-    }
-    return NULL;
-}
-
-/* Only the leader knows how far the others are; a follower tells who is connected. */
-static void info_replica(struct engine *e,
-                         const struct group_member *m,
-                         const struct group_peer_status *status,
-                         struct json_out *j)
-{
-    char id[9];
-    log_index committed = group_committed(e->o.group);
-    const struct cluster_peer *peer = m->id == e->o.self ? NULL : cluster_peer(e->o.cluster, m->id);
-    bool up = m->id == e->o.self || (peer != NULL && peer->up);
-    bool current = up;
-    uint64_t lag = 0, silent = cluster_silent_ns(e->o.cluster, m->id);
-    if (status != NULL) {
-        up = status->up;
-        lag = status->match < committed ? committed - status->match : 0;
-        silent = status->silent_ns;
-        current = up && lag < 1024;
-    }
-    json_out_object(j, NULL);
-    json_out_string(j, "name", m->name);
-    json_out_bool(j, "current", current && !m->waits);
-    if (!up) json_out_bool(j, "offline", true);
-    json_out_u64(j, "active", silent);
-    if (lag != 0) json_out_u64(j, "lag", lag);
-    js_info_peer_id(m->name, id);
-    json_out_string(j, "peer", id);
-    json_out_object_end(j);
-}
-
 /* Everything is replicated by one group, beside the accounts' own traffic. */
 static void info_group(struct engine *e, struct json_out *j)
 {
@@ -85,7 +47,6 @@ static bool info_named(const struct engine *e)
 static void info_cluster(struct engine *e, struct json_out *j)
 {
     struct group_member members[LIMIT_VOTERS * 2];
-    struct group_peer_status peers[LIMIT_VOTERS * 2];
     json_out_object(j, "cluster");
     if (info_named(e)) json_out_string(j, "name", e->o.cluster_name);
     if (e->o.cluster == NULL) {
@@ -95,17 +56,11 @@ static void info_cluster(struct engine *e, struct json_out *j)
     }
     info_group(e, j);
     size_t count = group_members(e->o.group, members, ARRAY_COUNT(members));
-    size_t known = e->leads ? group_peers(e->o.group, peers, ARRAY_COUNT(peers)) : 0;
     for (size_t i = 0; i < count; i++) {
         if (members[i].id == e->leader && e->leader != 0)
             json_out_string(j, "leader", members[i].name);
     }
-    json_out_array(j, "replicas");
-    for (size_t i = 0; i < count; i++) {
-        if (members[i].id != e->leader || e->leader == 0)
-            info_replica(e, &members[i], info_status(peers, known, members[i].id), j);
-    }
-    json_out_array_end(j);
+    if (e->o.write_replicas != NULL) e->o.write_replicas(e->o.ctx, j);
     json_out_object_end(j);
 }
 
@@ -326,9 +281,9 @@ info_sequence(struct json_out *j, const char *key, uint64_t cseq, uint64_t sseq,
     json_out_object_end(j);
 }
 
-/* The leader knows all who wait, another node those of its own clients. */
-static uint64_t info_waiting(const struct js_consumer *jc)
+uint64_t js_info_waiting(const struct consumer *c)
 {
+    const struct js_consumer *jc = c->engine;
     if (jc == NULL) return 0;
     return engine_decides(jc) ? jc->leader.waiting_count : jc->client.pull_count;
 }
@@ -361,7 +316,7 @@ void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_
     info_sequence(j, "ack_floor", c->ack_floor.cseq, c->ack_floor.sseq, c->ack_floor.last_ns);
     json_out_u64(j, "num_ack_pending", c->pending_count);
     json_out_u64(j, "num_redelivered", c->redelivered);
-    json_out_u64(j, "num_waiting", info_waiting(jc));
+    json_out_u64(j, "num_waiting", js_info_waiting(c));
     json_out_u64(j, "num_pending", consumer_pending_most(c));
     if (info_named(e)) info_cluster(e, j);
     if (jc != NULL && push_bound(jc)) json_out_bool(j, "push_bound", true);

@@ -28,5 +28,7 @@ struct engine_options {
     /* May this client publish there (or, hears, subscribe)? Asked of subjects that a message names
      * beside its own. NULL: anybody may. */
     bool (*allowed)(void *ctx, const struct conn *from, struct text subject, bool hears);
+    /* Writes the array "replicas" of a stream's or consumer's info. NULL: it is left out. */
+    void (*write_replicas)(void *ctx, struct json_out *j);
     void *ctx;
 };

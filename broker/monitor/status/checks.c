@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/js/common/runtime.h"
+#include "broker/js/api/js_info.h"
 #include "broker/js/consumer/push.h"
 #include "cluster/net/tls_conf.h"
 
@@ -196,13 +196,6 @@ bool checks_stream(struct findings *f, const struct stream *s, const struct stor
     return true;
 }
 
-uint64_t checks_waiting(const struct consumer *c)
-{
-    const struct js_consumer *jc = c->engine;
-    if (jc == NULL) return 0;
-    return engine_decides(jc) ? jc->leader.waiting_count : jc->client.pull_count;
-}
-
 static int64_t later(int64_t a, int64_t b)
 {
     return a > b ? a : b;
@@ -228,7 +221,7 @@ static bool is_unattended(const struct consumer *c, const struct checks_moment *
     int64_t active_ns = later(later(c->delivered.last_ns, c->ack_floor.last_ns), c->created_ns);
     if (!at->running || c->engine == NULL || at->now_ns - active_ns <= UNATTENDED_NS) return false;
     if (c->config.deliver_subject.bytes != 0) return !push_bound(c->engine);
-    if (c->config.replay_policy == REPLAY_ORIGINAL || checks_waiting(c) != 0) return false;
+    if (c->config.replay_policy == REPLAY_ORIGINAL || js_info_waiting(c) != 0) return false;
     return c->num_pending >= UNATTENDED_MESSAGES || at->now_ns - at->last_message_ns > SECOND_NS;
 }
 

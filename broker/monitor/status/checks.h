@@ -16,9 +16,6 @@ struct checks_moment {
     bool running;            /* False for a stopped node, where no consumer has a subscriber. */
 };
 
-/* Returns the number of waiting pull requests: all on the leader, its own clients' on a follower.
- */
-uint64_t checks_waiting(const struct consumer *c);
 /* Checks quorum, members, clocks and versions, and the vitals of each node. `obstacle` explains why
  * there is no leader, or is "". */
 void checks_cluster(struct findings *f,
