@@ -71,6 +71,8 @@ endif()
 add_custom_command(TARGET gannet POST_BUILD
   COMMAND ${CMAKE_COMMAND} -E create_symlink gannet $<TARGET_FILE_DIR:gannet>/nats-server)
 
+include(deploy/cmake/install.cmake)
+
 if(GANNET_TESTS)
   add_subdirectory(tests)
 endif()

@@ -1,6 +1,6 @@
 # The libraries that Gannet links, each as a target lib::NAME.
 # With GANNET_STATIC, those whose versions differ between distributions are linked statically.
-# NOTICE lists the same libraries with their licences.
+# deploy/package/NOTICE lists the same libraries with their licences.
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(OpenSSL REQUIRED)

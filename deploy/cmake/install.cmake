@@ -1,0 +1,24 @@
+# What `cmake --install` installs. Everything is below the prefix; deploy/release adds /etc for the Debian package.
+set(package ${CMAKE_SOURCE_DIR}/deploy/package)
+
+install(TARGETS gannet DESTINATION bin)
+install(FILES deploy/systemd/gannet.service DESTINATION lib/systemd/system)
+install(FILES ${package}/sysusers.conf DESTINATION lib/sysusers.d RENAME gannet.conf)
+install(FILES ${package}/gannet.conf ${package}/gannet.env DESTINATION share/gannet)
+install(FILES ${package}/gannet.bash DESTINATION share/bash-completion/completions RENAME gannet)
+install(FILES ${package}/gannet.zsh DESTINATION share/zsh/site-functions RENAME _gannet)
+install(FILES ${package}/gannet.conf.5 DESTINATION share/man/man5)
+install(FILES LICENSE ${package}/NOTICE DESTINATION share/doc/gannet)
+install(DIRECTORY deploy/docs/ DESTINATION share/doc/gannet)
+
+# Runs a script of deploy/package during the installation.
+function(gannet_install_step script)
+  list(JOIN ARGN "\" \"" arguments)
+  install(CODE "execute_process(COMMAND \"${package}/${script}\" \"${arguments}\" COMMAND_ERROR_IS_FATAL ANY)")
+endfunction()
+
+set(prefix "\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}")
+gannet_install_step(manpage $<TARGET_FILE:gannet> ${prefix}/share/man/man1/gannet.1)
+if(GANNET_STATIC)
+  gannet_install_step(third-party ${prefix}/share/doc/gannet/third-party)
+endif()
