@@ -1,10 +1,29 @@
-# An image of build/gannet: docker build -t IMAGE -f deploy/Dockerfile .
-# Debian's release is the one that it was built on.
-FROM debian:12-slim
-RUN apt-get update && \
-    apt-get install -y --no-install-recommends ca-certificates libcrypt1 libhttp-parser2.9 libjansson4 libjemalloc2 \
-        liblz4-1 libraft2 librocksdb7.8 libssl3 libuv1 libxxhash0 libyaml-0-2 tzdata && \
-    rm -rf /var/lib/apt/lists/*
-COPY build/gannet /usr/bin/gannet
-RUN ln -s gannet /usr/bin/nats-server
+# Builds Gannet from source. At the top of the checkout:
+#   docker build -f deploy/Dockerfile -t localhost/gannet .
+#   docker build -f deploy/Dockerfile -t localhost/gannet:root --target root .
+ARG BASE=docker.io/library/debian:12-slim
+
+FROM $BASE AS tools
+COPY deploy/packages /tmp/packages
+RUN bash -c '. /tmp/packages && packages_need "${build_packages[@]}" "${release_packages[@]}" "${image_packages[@]}"'
+
+FROM tools AS build
+# Only needed where the context has no .git folder.
+ARG GANNET_COMMIT
+WORKDIR /src
+COPY . .
+RUN deploy/build && deploy/image/rootfs build /rootfs
+
+# Runs as root, like the image of nats-server. The official nats chart needs that, unless it is given an fsGroup.
+FROM scratch AS root
+COPY --from=build /rootfs /
+LABEL org.opencontainers.image.title=gannet org.opencontainers.image.licenses=Apache-2.0
+ENV PATH=/usr/bin
+# Clients, cluster and monitoring; clients and monitoring of `server`, which replaces the nats service of ocis.
+EXPOSE 4222 6222 8222 9233 9234
+HEALTHCHECK --interval=10s --start-period=60s CMD NATS_DEBUG_ADDR=127.0.0.1:8222 gannet health || gannet health
 ENTRYPOINT ["nats-server"]
+CMD ["--jetstream", "--store_dir", "/data", "--http_port", "8222"]
+
+FROM root
+USER 1000:1000
