@@ -1,0 +1,26 @@
+{{/* Refuses values that the schema cannot judge. */}}
+{{- define "gannet.check" -}}
+{{- if hasKey .Values.accounts "admin" }}
+{{- fail "accounts: the name admin belongs to the user of the system account; choose another" }}
+{{- end }}
+{{- with .Values.auth.anonymousAccount }}
+{{- if not (hasKey $.Values.accounts .) }}
+{{- fail (printf "auth.anonymousAccount: %q is not in accounts" .) }}
+{{- end }}
+{{- end }}
+{{- if and .Values.auth.existingSecret (include "gannet.passwords" . | fromYaml | values | compact) }}
+{{- fail "auth.existingSecret holds all passwords; remove those in the values" }}
+{{- end }}
+{{- with .Values.tls.clients }}
+{{- if and (or .verify .allowPlain) (not .secretName) }}
+{{- fail "tls.clients.verify and tls.clients.allowPlain need tls.clients.secretName" }}
+{{- end }}
+{{- if and .verify .allowPlain }}
+{{- fail "tls.clients.allowPlain would let clients avoid tls.clients.verify; choose one" }}
+{{- end }}
+{{- end }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gannet.fullname" .) | dig "spec" "replicas" 0 | int }}
+{{- if and (gt $running 1) (eq (int .Values.replicas) 1) }}
+{{- fail (printf "replicas: going from %d to 1 would stop a majority at once; deploy/docs/kubernetes.md (Scaling) has the steps" $running) }}
+{{- end }}
+{{- end }}

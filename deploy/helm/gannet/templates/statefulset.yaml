@@ -1,0 +1,131 @@
+{{- /* The pod template depends on neither replicas nor the config file, so changing those restarts no pod. */}}
+{{- $name := include "gannet.fullname" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  {{- include "gannet.metadata" . | nindent 2 }}
+spec:
+  serviceName: {{ $name }}-nodes
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: Parallel # No node is ready until a majority runs.
+  selector:
+    matchLabels: {{- include "gannet.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- merge (include "gannet.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- range $key := list "nodeSelector" "affinity" "tolerations" "priorityClassName" }}
+      {{- with get $.Values $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ . | quote }}
+        {{- end }}
+      {{- end }}
+      {{- with .Values.spread }}
+      topologySpreadConstraints:
+        {{- range $key, $when := . }}
+        - topologyKey: {{ $key | quote }}
+          whenUnsatisfiable: {{ $when }}
+          maxSkew: 1
+          labelSelector:
+            matchLabels: {{- include "gannet.selector" $ | nindent 14 }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: gannet
+          image: {{ include "gannet.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [gannet, --config, /etc/gannet/gannet.conf, --watch_config, --name, $(POD_NAME)]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if .Values.auth.existingSecret }}
+            {{- range $key, $_ := include "gannet.passwords" . | fromYaml }}
+            {{- $variable := include "gannet.passwordVariable" $key }}
+            - name: RAW_{{ $variable }}
+              valueFrom: {secretKeyRef: {name: {{ $.Values.auth.existingSecret | quote }}, key: {{ $key }}}}
+            - name: {{ $variable }}
+              value: "'$(RAW_{{ $variable }})'" # Unquoted, the config parser could take it for a number.
+            {{- end }}
+            {{- end }}
+          ports:
+            - {name: nats, containerPort: 4222}
+            - {name: cluster, containerPort: 6222}
+            - {name: monitor, containerPort: 8222}
+          # /livez does not depend on other nodes: restarting a node does not bring back a quorum.
+          startupProbe:
+            httpGet: {path: /livez, port: monitor}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 450
+          livenessProbe:
+            httpGet: {path: /livez, port: monitor}
+            periodSeconds: 20
+            timeoutSeconds: 10
+          # /readyz means that the node has all data, so a rolling update can stop the next one.
+          readinessProbe:
+            httpGet: {path: /readyz, port: monitor}
+            periodSeconds: 3
+            timeoutSeconds: 5
+          lifecycle:
+            preStop:
+              exec:
+                command: [gannet, --signal, ldm=/run/gannet/gannet.pid]
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: run, mountPath: /run/gannet}
+            - {name: config, mountPath: /etc/gannet, readOnly: true}
+            {{- range $use, $tls := .Values.tls }}
+            {{- if $tls.secretName }}
+            - {name: tls-{{ $use }}, mountPath: /etc/gannet-tls/{{ $use }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+      volumes:
+        - name: run
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        - name: config
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - configMap: {name: {{ $name }}}
+              {{- if not .Values.auth.existingSecret }}
+              - secret:
+                  name: {{ include "gannet.secretName" . }}
+                  items: [{key: passwords.conf, path: passwords.conf}]
+              {{- end }}
+        {{- range $use, $tls := .Values.tls }}
+        {{- if $tls.secretName }}
+        - name: tls-{{ $use }}
+          secret: {secretName: {{ $tls.secretName | quote }}, defaultMode: 288}
+        {{- end }}
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size }}}

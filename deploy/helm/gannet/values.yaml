@@ -1,0 +1,91 @@
+# 1, 3 or 5. Three nodes survive the loss of one, five the loss of two.
+replicas: 3
+
+image:
+  repository: localhost/gannet
+  tag: "" # Default: the chart's appVersion.
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # Names of Secrets.
+
+# One volume for each node. Every node stores all data. Kubernetes refuses to change these two after installation.
+storage:
+  size: 20Gi
+  className: "" # Default: the cluster's default class.
+
+resources:
+  requests: {cpu: 500m, memory: 512Mi}
+
+# One account for each ocis or other application. An account has one user, with the account's name.
+# Accounts do not see each other's streams, registry or caches. `ocis: null` removes the default one.
+accounts:
+  ocis: {}
+  # second:
+  #   password: ...      # Default: generated.
+  #   maxStorage: 10Gi
+  #   maxStreams: 100
+
+auth:
+  # Passwords are generated at installation and kept by upgrades. Tools that render the chart without access to the
+  # cluster (helm template, Argo CD) would generate new ones each time: give them an existingSecret or the passwords.
+  # An existing Secret has the keys `route`, `admin`, and `account-NAME` for each account.
+  existingSecret: ""
+  routePassword: ""
+  adminPassword: ""
+  # The account of clients that send no credentials. Empty: they are refused.
+  anonymousAccount: ""
+
+# Secrets with tls.crt and tls.key, and ca.crt where noted. Renewed certificates are used without a restart.
+tls:
+  clients:
+    secretName: ""
+    verify: false # Require a client certificate that ca.crt has signed.
+    allowPlain: false # Also accept clients without TLS.
+  cluster:
+    secretName: "" # With ca.crt. The certificate must name *.FULLNAME-nodes.NAMESPACE.svc.
+
+# Appended to the config file, for example "max_payload: 8MB".
+extraConfig: ""
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Only Gannet's own pods reach the cluster port. The two lists are NetworkPolicy peers; an empty list allows all.
+networkPolicy:
+  enabled: true
+  clients: []
+  monitoring:
+    - podSelector: {}
+    - namespaceSelector: {}
+      podSelector:
+        matchLabels: {app.kubernetes.io/name: prometheus}
+
+# podMonitor and rules need the Prometheus Operator. Enable rules and dashboard in one release only.
+monitoring:
+  podMonitor: {enabled: false, labels: {}}
+  rules: {enabled: false, labels: {}}
+  dashboard:
+    enabled: false
+    labels: {grafana_dashboard: "1"}
+
+# Topology keys to spread the pods over, each with its whenUnsatisfiable.
+spread:
+  kubernetes.io/hostname: DoNotSchedule
+  topology.kubernetes.io/zone: ScheduleAnyway
+
+# On OpenShift, set the three ids to null.
+podSecurityContext:
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+
+fullnameOverride: ""
+podLabels: {}
+podAnnotations: {}
+nodeSelector: {}
+affinity: {}
+tolerations: []
+priorityClassName: ""
