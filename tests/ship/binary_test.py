@@ -1,0 +1,98 @@
+"""The release binary, and what `cmake --install` puts beside it."""
+
+import json
+import os
+import re
+
+import pytest
+
+import servers
+from kubelet import OPENER
+from shell import ROOT, attempt, run
+
+
+@pytest.fixture(scope="module")
+def prefix(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("prefix")
+    run("cmake", "--install", ROOT / "build", "--prefix", folder)
+    return folder
+
+
+def test_it_needs_only_glibc_libcrypt_and_openssl(env):
+    needed = set(re.findall(r"NEEDED.*\[(lib\w+)", run("readelf", "--dynamic", env.binary)))
+    assert needed == {"libc", "libm", "libcrypt", "libssl", "libcrypto"}
+    versions = re.findall(r"GLIBC_2\.(\d+)", run("readelf", "--version-info", env.binary))
+    assert max(map(int, versions)) <= 36
+
+
+def test_it_is_hardened(env):
+    elf = run("readelf", "--wide", "--dynamic", "--program-headers", env.binary)
+    assert re.search(r"FLAGS_1.*NOW PIE", elf)
+    assert "GNU_RELRO" in elf
+    assert re.search(r"GNU_STACK.* RW ", elf)
+    # Debian's libraries bring these symbols too, so look at Gannet's own code.
+    own = run("nm", "--undefined-only", ROOT / "build/libroom_cmd.a")
+    assert "__stack_chk_fail" in own
+    assert "__snprintf_chk" in own
+
+
+def test_the_command_the_log_and_varz_name_the_commit(env):
+    commit = run("git", "-C", ROOT, "rev-parse", "--short=7", "HEAD").strip()
+    short, long = run(env.binary, "-v"), run(env.binary, "version")
+    version = re.fullmatch(r"gannet: v(\S+), as nats-server v\S+\n", short)[1]
+    assert long.startswith(f"{short}version: {version}\ncommit: {commit}")
+    port = servers.free_port()
+    assert f"[gannet {version} {commit}" in env.server("-m", str(port)).log()
+    with OPENER.open(f"http://127.0.0.1:{port}/varz") as response:
+        varz = json.load(response)
+    assert (varz["gannet_version"], varz["git_commit"].removesuffix("-dirty")) == (version, commit)
+
+
+def test_another_libraft_is_refused_in_one_sentence(tmp_path):
+    (tmp_path / "raft.pc").write_text("Name: raft\nDescription: raft\nVersion: 0.22.1\n")
+    done = attempt("cmake", "-S", ROOT, "-B", tmp_path / "build", env={**os.environ, "PKG_CONFIG_PATH": str(tmp_path)})
+    assert done.returncode != 0
+    assert done.stderr.count("CMake Error") == 1
+    assert re.search(r"Gannet needs libraft 0\.15 .* found 0\.22\.1, so run deploy/build.*\.\n", done.stderr)
+
+
+def test_each_static_library_has_its_notice(prefix):
+    link = run("ninja", "-C", ROOT / "build", "-t", "commands", "-s", "gannet")
+    names = set(re.findall(r"(?:-l:|/usr/lib/\S*/)(lib[\w+]+\.a)", link))
+    assert "libraft.a" in names
+    archives = [os.path.realpath(run("gcc", f"-print-file-name={name}").strip()) for name in names]
+    for line in run("dpkg-query", "--search", *archives).splitlines():
+        package = line.split(":")[0].removesuffix("-dev")
+        assert (prefix / f"share/doc/gannet/third-party/{package}.txt").stat().st_size > 0
+
+
+def test_the_man_page_has_every_option_and_command(env, prefix):
+    pages = [prefix / "share/man/man1/gannet.1", prefix / "share/man/man5/gannet.conf.5"]
+    done = attempt("groff", "-man", "-ww", "-Tascii", "-rLL=200n", "-P-cbou", *pages)
+    assert (done.returncode, done.stderr) == (0, "")
+    entries = re.findall(r"^    (\S+)", run(env.binary, "--help"), re.MULTILINE)
+    assert "--client_advertise" in entries
+    assert set(entries) <= set(re.findall(r"^ +(\S+)", done.stdout, re.MULTILINE))
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [("--store_", "--store_dir"), ("salv", "salvage"), ("salvage --st", "--store"), ("--signal rel", "reload")],
+)
+def test_bash_completes(prefix, line, expected):
+    script = '. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _gannet "$1"; printf "%s\\n" "${COMPREPLY[@]}"'
+    completion = prefix / "share/bash-completion/completions/gannet"
+    assert set(run("bash", "-c", script, completion, prefix / "bin/gannet", *line.split()).split()) == {expected}
+
+
+def test_the_example_config_is_valid_and_local(env, prefix):
+    example = prefix / "share/gannet/gannet.conf"
+    done = attempt(env.binary, "-t", "-c", example)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert re.findall(r"^\w+: (\S+):\d+$", example.read_text(), re.MULTILINE) == ["127.0.0.1"] * 2
+
+
+def test_systemd_rates_the_unit_as_confined(prefix):
+    unit = prefix / "lib/systemd/system/gannet.service"
+    unit.write_text(unit.read_text().replace("=gannet ", f"={prefix}/bin/gannet "))
+    assert " OK " in run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)

@@ -1,0 +1,191 @@
+"""Gannet's Helm chart: against an API server, and as running pods."""
+
+import base64
+import json
+import re
+
+import pytest
+import yaml
+
+import apiserver
+import certs
+import natsraw
+import programs
+import servers
+from charts import CHART, parse, render, secret, tls_secret
+from containers import stores_and_delivers
+from kubelet import StatefulSet, find
+from shell import ROOT, attempt, run
+
+EVERYTHING = {
+    "replicas": 5,
+    "image": {"pullSecrets": ["registry"]},
+    "storage": {"className": "fast"},
+    "accounts": {"second-ocis": {"maxStorage": "1Gi", "maxStreams": 20}},
+    "auth": {"existingSecret": "mine", "anonymousAccount": "ocis"},
+    "tls": {"clients": {"secretName": "clients", "verify": True}, "cluster": {"secretName": "nodes"}},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
+    "networkPolicy": {"clients": [{"podSelector": {}}]},
+    "monitoring": {"dashboard": {"enabled": True}},
+    "podLabels": {"a": "b"},
+    "podAnnotations": {"a": "b"},
+    "nodeSelector": {"a": "b"},
+    "tolerations": [{"operator": "Exists"}],
+    "priorityClassName": "high",
+}
+DRY_RUN = ["kubectl", "apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f", "-"]
+
+
+@pytest.fixture(scope="module")
+def kube(tmp_path_factory):
+    with apiserver.running(tmp_path_factory.mktemp("apiserver")) as command:
+        yield command
+
+
+def upgrade(kube, release, values, command=run):
+    words = ["helm", "upgrade", "--install", "--reset-values", release, CHART, "-f", "-", "-o", "json"]
+    return command(*kube, *words, input=json.dumps(values))
+
+
+def passwords(objects):
+    return {key: base64.b64decode(value).decode() for key, value in find(objects, "Secret")["data"].items()}
+
+
+def login(pod, user, password, **options):
+    return natsraw.Client(4222, pod.container.address, **{"user": user, "pass": password}, **options)
+
+
+def test_lint_finds_nothing():
+    assert "0 chart(s) failed" in run("helm", "lint", "--strict", CHART)
+
+
+def test_the_chart_has_the_programs_version(env):
+    version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+    assert f"version: {version}\n" in run(env.binary, "version")
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("replicas=2", "replicas"),
+        ("replicaCount=3", "replicaCount"),
+        ("accounts.Bad_Name.maxStreams=1", "Bad_Name"),
+        ("accounts.admin.maxStreams=1", "system account"),
+        ('accounts.ocis.password=twelve"letters', "password"),
+        ("auth.anonymousAccount=other", "not in accounts"),
+        ("auth.existingSecret=mine,auth.adminPassword=twelve-letters", "holds all passwords"),
+        ("tls.clients.verify=true", "need tls.clients.secretName"),
+        ("tls.clients.secretName=a,tls.clients.verify=true,tls.clients.allowPlain=true", "choose one"),
+    ],
+)
+def test_wrong_values_are_refused(setting, message):
+    done = attempt("helm", "template", CHART, "--set", setting)
+    assert done.returncode != 0
+    assert message in done.stderr
+
+
+def test_monitoring_objects_carry_the_projects_rules_and_dashboard():
+    objects = render({"monitoring": {kind: {"enabled": True} for kind in ("podMonitor", "rules", "dashboard")}})
+    rules, dashboard = ((ROOT / "deploy/monitoring" / name).read_text() for name in ("alerts.yml", "dashboard.json"))
+    assert find(objects, "PrometheusRule")["spec"] == yaml.safe_load(rules)
+    assert find(objects, "ConfigMap", "gannet-dashboard")["data"] == {"gannet.json": dashboard}
+    monitor, pod = find(objects, "PodMonitor")["spec"], find(objects, "StatefulSet")["spec"]["template"]
+    assert monitor["selector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    assert {"name": monitor["podMetricsEndpoints"][0]["port"], "containerPort": 8222} in (
+        pod["spec"]["containers"][0]["ports"]
+    )
+
+
+@pytest.mark.parametrize("values", [{}, EVERYTHING], ids=["defaults", "everything"])
+def test_the_api_server_accepts_it_as_restricted(kube, values):
+    objects = render(values, release="dry")
+    output = run(*kube, *DRY_RUN, input=yaml.safe_dump_all(objects))
+    assert output.count("(server dry run)") == len(objects)
+
+
+def test_the_api_server_would_refuse_a_privileged_pod(kube):
+    objects = render({"podSecurityContext": {"runAsUser": 0}}, release="dry")
+    done = attempt(*kube, *DRY_RUN, input=yaml.safe_dump_all(objects))
+    assert done.returncode != 0
+    assert "PodSecurity" in done.stderr
+
+
+def test_passwords_survive_an_upgrade_and_a_majority_is_never_removed(kube):
+    first = passwords(parse(json.loads(upgrade(kube, "keep", {}))["manifest"]))
+    second = passwords(parse(json.loads(upgrade(kube, "keep", {"replicas": 5, "accounts": {"b": {}}}))["manifest"]))
+    keys = ["route", "admin", "account-ocis"]
+    assert [second[key] for key in keys] == [first[key] for key in keys]
+    assert len({second[key] for key in [*keys, "account-b"]}) == 4
+    assert "would stop a majority" in upgrade(kube, "keep", {"replicas": 1}, attempt).stderr
+
+
+@pytest.mark.time_limit(400)
+def test_ocis_loses_no_request_in_a_rolling_restart(kube, engine, rootfs):
+    release = json.loads(upgrade(kube, "gannet", {}))
+    script = re.search(r"^URL=.*?^EOF$", release["info"]["notes"], re.DOTALL | re.MULTILINE)[0]
+    run(*kube, "sh", "-ec", script, cwd=engine.folder)
+    values = yaml.safe_load((engine.folder / "ocis-values.yaml").read_text())
+    url = values["messagingSystem"]["external"]["endpoint"]
+    assert [values[part]["nodes"] for part in ("registry", "store", "cache")] == [[url]] * 3
+
+    nodes = StatefulSet(engine, rootfs)
+    nodes.apply(parse(release["manifest"]))
+    with pytest.raises(natsraw.NatsError):
+        natsraw.Client(4222, nodes.pods[0].container.address)
+    with engine.load(rootfs, url) as report:
+        nodes.rolling_restart()
+    assert report["Reconnects"] >= 6
+    admin = login(nodes.pods[0], "admin", passwords(nodes.objects)["admin"])
+    assert admin.request("$SYS.REQ.SERVER.PING.JSZ").json()["data"]["meta_cluster"]["cluster_size"] == 3
+
+
+def test_a_new_account_works_without_a_restart(engine, rootfs):
+    values = {"replicas": 1, "auth": {"routePassword": "route-password", "anonymousAccount": "ocis"}}
+    nodes = StatefulSet(engine, rootfs)
+    nodes.apply(render(values))
+    stores_and_delivers(lambda: natsraw.Client(4222, nodes.pods[0].container.address))
+    nodes.apply(render({**values, "accounts": {"second-ocis": {"maxStreams": 1}}, "extraConfig": "max_payload: 2MB"}))
+    password = passwords(nodes.objects)["account-second-ocis"]
+    second = servers.eventually(lambda: login(nodes.pods[0], "second-ocis", password), 30, "the account", every=0.2)
+    assert second.info["max_payload"] == 2 << 20
+    account = second.api("INFO")
+    assert (account["streams"], account["limits"]["max_streams"]) == (0, 1)
+
+
+@pytest.mark.time_limit(400)
+def test_full_tls_and_an_existing_secret_in_a_rolling_restart(engine, rootfs):
+    authority = certs.Authority(str(engine.folder))
+    given = [
+        tls_secret(authority, "clients", ["gannet.files.svc"]),
+        tls_secret(authority, "nodes", ["*.gannet-nodes.files.svc"]),
+        secret("mine", {"route": "1234567890k", "admin": "true", "account-ocis": "0123456789"}),
+    ]
+    tls = {"clients": {"secretName": "clients"}, "cluster": {"secretName": "nodes"}}
+    nodes = StatefulSet(engine, rootfs)
+    nodes.apply(given + render({"auth": {"existingSecret": "mine"}, "tls": tls}))
+    with engine.load(rootfs, "nats://ocis:0123456789@gannet.files.svc:4222", authority.ca) as report:
+        nodes.rolling_restart()
+    assert report["Reconnects"] >= 6
+
+
+@pytest.mark.time_limit(900)
+def test_full_scaling_changes_only_replicas(kube, engine, rootfs):
+    nodes = StatefulSet(engine, rootfs)
+
+    def scale(replicas):
+        nodes.apply(parse(json.loads(upgrade(kube, "scale", {"replicas": replicas}))["manifest"]))
+        admin = ["--user", "admin", "--password", passwords(nodes.objects)["admin"]]
+        report = [programs.nats_cli(), "--no-context", "-s", nodes.pods[0].container.address, *admin]
+
+        def members():
+            output = attempt(*report, "server", "report", "jetstream").stdout
+            return set(re.findall(r"scale-gannet-\d", output)) == {pod.name for pod in nodes.pods}
+
+        servers.eventually(members, 120, f"a report of {replicas} nodes", every=1)
+
+    scale(1)
+    scale(3)
+    with engine.load(rootfs, f"nats://ocis:{passwords(nodes.objects)['account-ocis']}@scale-gannet:4222"):
+        for replicas in (5, 3, 5):
+            scale(replicas)
+            nodes.restart(0)
