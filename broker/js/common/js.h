@@ -173,6 +173,7 @@ struct js_leader_role {
     bool scan;
     struct wheel_entry redeliver, pause, idle, pace;
     struct mono idle_since; /* watchdog: 0: fine */
+    stream_seq idle_position; /* The position when the watchdog last checked. */
     int64_t rate_budget;    /* bytes that rate_limit_bps allows now */
     struct mono rate_at;
     int64_t replay_ns;           /* replay original: time of the last message picked, 0: none */

@@ -34,15 +34,18 @@ static void watchdog_consumer(struct engine *e, struct js_consumer *jc)
         jc->leader.idle_since.ns = 0;
         return;
     }
-    if (jc->leader.idle_since.ns == 0) jc->leader.idle_since.ns = now;
+    /* A search for a rare subject waits for one block after another, and is not stuck. */
+    if (jc->leader.idle_since.ns == 0 || jc->leader.position != jc->leader.idle_position)
+        jc->leader.idle_since.ns = now;
+    jc->leader.idle_position = jc->leader.position;
     if (now - jc->leader.idle_since.ns < WATCHDOG_NS) return;
     jc->leader.idle_since.ns = 0;
     e->stuck++;
-    LOG(WRN,
-        "consumer %s > %.*s: %llu messages and somebody waiting, but nothing in flight; starting "
-        "over",
-        jc->stream->name, (int)jc->consumer->name.bytes, jc->consumer->name.at,
-        (unsigned long long)jc->consumer->num_pending);
+    LOG_CODE(WRN, LOG_CONSUMER_STUCK,
+             "Consumer %s > %.*s has %llu messages and a waiting client but no delivery in "
+             "progress; restarting its delivery",
+             jc->stream->name, (int)jc->consumer->name.bytes, jc->consumer->name.at,
+             (unsigned long long)jc->consumer->num_pending);
     jc->leader.position = 0;
     jc->leader.scan = true;
     engine_consumer_dirty(jc);
