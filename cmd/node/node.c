@@ -107,7 +107,7 @@ static int sm_apply(void *ctx, log_index index, log_term term, struct slice payl
         return E_BUSY;
     }
     store_applied(n->store, at, payload.bytes);
-    if (n->flush.wanted || store_flush_due(n->store)) node_flush_start(&n->flush);
+    if (n->flush.wanted || state_flush_due(n->state)) node_flush_start(&n->flush);
     applied(n, index);
     return 0;
 }

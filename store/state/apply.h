@@ -113,6 +113,7 @@ struct state {
     struct state_item *items;   /* of a delivery */
     size_t items_max;
     char detail[512]; /* of the result at hand */
+    uint64_t deadlines_changed; /* TTLs that were added or expired since the last flush. */
     bool flushing;
     void (*flush_done)(void *ctx, struct store_at at);
     void *flush_ctx;

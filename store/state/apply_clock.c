@@ -171,6 +171,7 @@ static uint64_t expire_own(struct stream *s, uint64_t max)
            first->due_ns <= apply_clock_age(s->state)) {
         stream_seq seq = first->seq;
         expiry_pop(&s->apply->expiry);
+        s->state->deadlines_changed++;
         apply_dirty_stream(s);
         int rc = store_get(s->store, seq, &s->state->cursor, &m);
         apply_read(rc);

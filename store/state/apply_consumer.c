@@ -109,6 +109,7 @@ static void update(struct apply *a,
     if (check_update(a, c, command, to) != 0) return;
     bool moves = !text_equal(c->config.deliver_subject, to->deliver_subject);
     apply_read(consumer_configure(c, to));
+    rows_config_changed(c);
     /* The subscriber of the old deliver subject is gone and won't ack. */
     if (moves && state_level(a->state) >= LEVEL_CONSUMERS)
         consumer_expire_pending(c, a->state->now_ns);
@@ -192,6 +193,7 @@ void apply_consumer_pause(struct apply *a, struct reader fields)
     if (c == NULL) return;
     bool paused = command.until_ns > a->state->now_ns;
     c->config.pause_until_ns = paused ? command.until_ns : INT64_MIN;
+    rows_config_changed(c);
     apply_dirty_consumer(c);
     a->result.consumer = c;
     WATCH(a->state, consumer_updated, c);

@@ -313,6 +313,7 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
     if (ttl_ns > 0) {
         struct expiry_entry entry = {.due_ns = apply_clock_after(age, ttl_ns), .seq = m->seq};
         expiry_add(&apply->expiry, entry);
+        s->state->deadlines_changed++;
         expiry_sweep(&apply->expiry, apply_publish_stored, s);
         apply_dirty_stream(s);
         apply_clock_due(s, entry.due_ns);

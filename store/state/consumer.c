@@ -37,6 +37,7 @@ void consumer_free(struct consumer *c)
     if (c == NULL) return;
     audience_remove(c);
     consumer_config_free(&c->config);
+    slice_release(&c->config_json);
     free(c->pending_base);
     given_up_clear(&c->given_up);
     free(c->last_per_subject);

@@ -118,6 +118,7 @@ struct consumer {
     struct text name;
     struct consumer_config config;
     int64_t created_ns;
+    struct slice config_json; /* A replicated consumer's config as its row has it (rows.h). */
 };
 
 /* ---- config (consumer_fields.c): as stream_config_* ---- */

@@ -30,7 +30,8 @@ struct dedup_chunk {
 void dedup_init(struct dedup *d)
 {
     *d = (struct dedup){0};
-    map_init(&d->ids, 0, NULL);
+    for (size_t i = 0; i < DEDUP_MAPS; i++)
+        map_init(&d->ids[i], 0, NULL);
 }
 
 void dedup_free(struct dedup *d)
@@ -39,7 +40,8 @@ void dedup_free(struct dedup *d)
         next = c->next;
         free(c);
     }
-    map_free(&d->ids);
+    for (size_t i = 0; i < DEDUP_MAPS; i++)
+        map_free(&d->ids[i]);
     *d = (struct dedup){0};
 }
 
@@ -82,7 +84,8 @@ void dedup_expire(struct dedup *d, int64_t upto_ns, uint64_t max)
     for (; max > 0 && d->head < d->tail; max--) {
         struct entry *e = entry_at(d, d->head);
         if (e->time_ns > upto_ns) return;
-        if (map_get_u64(&d->ids, e->low) == e) map_take_u64(&d->ids, e->low);
+        if (map_get_u64(&d->ids[e->low % DEDUP_MAPS], e->low) == e)
+            map_take_u64(&d->ids[e->low % DEDUP_MAPS], e->low);
         d->head++;
         if (d->head % CHUNK_ENTRIES != 0 && d->head < d->tail) continue;
         drop_first_chunk(d);
@@ -93,7 +96,7 @@ void dedup_expire(struct dedup *d, int64_t upto_ns, uint64_t max)
 stream_seq dedup_find(const struct dedup *d, struct text id, int64_t after_ns)
 {
     XXH128_hash_t hash = XXH3_128bits(id.at, id.bytes);
-    const struct entry *e = map_get_u64(&d->ids, hash.low64);
+    const struct entry *e = map_get_u64(&d->ids[hash.low64 % DEDUP_MAPS], hash.low64);
     return e != NULL && e->high == hash.high64 && e->time_ns > after_ns ? e->seq : 0;
 }
 
@@ -107,8 +110,8 @@ int64_t dedup_newest(const struct dedup *d)
  * it leaves the window, but not on a replica that loaded its rows after that. */
 static void find_by_id(struct dedup *d, struct entry *e)
 {
-    map_take_u64(&d->ids, e->low);
-    map_put_u64(&d->ids, e->low, e);
+    map_take_u64(&d->ids[e->low % DEDUP_MAPS], e->low);
+    map_put_u64(&d->ids[e->low % DEDUP_MAPS], e->low, e);
 }
 
 static void put_entry(struct dedup *d, struct entry entry)

@@ -12,9 +12,11 @@
 #include "store/base/slice.h"
 #include "store/base/units.h"
 
+#define DEDUP_MAPS 64 /* Each grows by itself, so no publish rehashes the whole window. */
+
 struct dedup_chunk;
 struct dedup {
-    struct map ids;                   /* low half of the hash -> entry */
+    struct map ids[DEDUP_MAPS];       /* low half of the hash -> entry */
     struct dedup_chunk *first, *last; /* chunks that hold head .. tail - 1 */
     struct dedup_chunk *unsaved;      /* the first that changed since the last save */
     uint64_t head, tail;              /* numbers */

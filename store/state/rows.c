@@ -299,9 +299,26 @@ static void save_list(struct save *v, struct consumer *c)
     c->list_changed = false;
 }
 
+static struct slice config_encode(const struct consumer *c)
+{
+    struct writer w;
+    struct json_out j;
+    writer_init(&w, 512);
+    json_out_init(&j, &w, false);
+    consumer_config_encode(&c->config, &j, NULL);
+    struct slice json = slice_copy(w.base, w.bytes);
+    writer_free(&w);
+    return json;
+}
+
+void rows_config_changed(struct consumer *c)
+{
+    slice_release(&c->config_json);
+    c->config_json = config_encode(c);
+}
+
 void rows_put_consumer(struct writer *w, const struct consumer *c)
 {
-    struct json_out j;
     writer_i64(w, c->created_ns);
     writer_u64(w, c->delivered.cseq);
     writer_u64(w, c->delivered.sseq);
@@ -314,10 +331,9 @@ void rows_put_consumer(struct writer *w, const struct consumer *c)
     writer_u64(w, c->last_at);
     writer_u8(w, c->last_count > 0);
     save_pending(w, c);
-    size_t at = open_text32(w);
-    json_out_init(&j, w, false);
-    consumer_config_encode(&c->config, &j, NULL);
-    close_text32(w, at);
+    struct slice json = c->config_json.at != NULL ? slice_ref(c->config_json) : config_encode(c);
+    writer_text32(w, (struct text){(const char *)json.at, json.bytes});
+    slice_release(&json);
     writer_u16(w, c->refiltered);
 }
 

@@ -16,3 +16,6 @@ void rows_drop_consumer(struct consumer *c);
  * (0 in a row: never). E_CORRUPT: nothing was made. */
 void rows_put_consumer(struct writer *w, const struct consumer *c);
 NODISCARD int rows_get_consumer(struct stream *s, struct reader *r, uint32_t id);
+/* Encodes a replicated consumer's config, so that a flush of many consumers only copies it. Call it
+ * after every change of the config. */
+void rows_config_changed(struct consumer *c);

@@ -9,6 +9,8 @@
 #include "store/state/apply.h"
 #include "store/state/rows.h"
 
+#define FLUSH_DEADLINES 32768 /* Each is a row, and a flush collects its rows on the loop. */
+
 static const struct account_limits unlimited = {-1, -1, -1, -1, -1, -1, -1, false};
 
 static struct text account_name(const void *value)
@@ -85,7 +87,9 @@ void state_close(struct state *s)
 
 static void collect(void *ctx)
 {
-    rows_save(ctx);
+    struct state *s = ctx;
+    s->deadlines_changed = 0;
+    rows_save(s);
 }
 
 static void flushed(void *ctx, struct store_at at)
@@ -93,6 +97,11 @@ static void flushed(void *ctx, struct store_at at)
     struct state *s = ctx;
     s->flushing = false;
     if (s->flush_done != NULL) s->flush_done(s->flush_ctx, at);
+}
+
+bool state_flush_due(const struct state *s)
+{
+    return s->deadlines_changed >= FLUSH_DEADLINES || store_flush_due(s->store);
 }
 
 int state_flush(struct state *s, void (*done)(void *ctx, struct store_at at), void *ctx)
@@ -295,6 +304,7 @@ void state_link_consumer(struct state *s, struct consumer *c)
     map_put_u64(&s->consumers, c->id, c);
     list_push_back(&c->stream->consumer_list, &c->in_stream);
     audience_add(c);
+    rows_config_changed(c);
     c->stream->apply->account->consumers++;
 }
 

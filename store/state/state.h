@@ -125,6 +125,8 @@ uint64_t state_work(const struct state *s);
 /* An entry without commands (barrier, configuration): only the applied index moves. */
 void state_pass(struct state *s, log_index index, log_term term);
 struct store_at state_at(const struct state *s);
+/* Returns whether a flush should start soon. */
+bool state_flush_due(const struct state *s);
 /* Starts a flush of all that changed (store_flush). done on the loop. E_BUSY. */
 NODISCARD int state_flush(struct state *s, void (*done)(void *ctx, struct store_at at), void *ctx);
 /* Where there is no other copy: as store_forgo_damaged, of all streams; consumers don't wait for what is

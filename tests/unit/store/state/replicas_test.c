@@ -101,6 +101,8 @@ static void describe_stream(struct writer *out, struct stream *s)
     LIST_FOREACH (n, &s->consumer_list) {
         const struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
         rows_put_consumer(out, c);
+        json_out_init(&j, out, false);
+        consumer_config_encode(&c->config, &j, NULL);
         writer_u64(out, consumer_counting(c) ? c->uncounted.from : 0);
     }
 }
