@@ -2,6 +2,7 @@
 import json
 
 import pytest
+
 from cluster_test import make, stream_state, three
 from natsraw import Timeout
 from servers import eventually

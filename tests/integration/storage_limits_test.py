@@ -2,6 +2,7 @@
 import signal
 
 import pytest
+
 from natsraw import ApiError
 from servers import eventually
 

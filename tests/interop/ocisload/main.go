@@ -7,6 +7,7 @@
 //	ocisload registry -urls A,B,C [...]   a benchmark of look-ups in the registry
 //	ocisload rewrite  -urls A,B,C [...]   a large value, written again and again
 //	ocisload fill     -urls A,B,C [...]   a long stream and a bucket of tombstones
+//	ocisload inflight -urls A,B,C [...]   until standard input ends: what becomes of writes when their node dies
 package main
 
 import (
@@ -113,9 +114,10 @@ func report(v any) {
 }
 
 func main() {
-	commands := map[string]func([]string){"roles": roles, "registry": registryBench, "rewrite": rewrite, "fill": fill}
+	commands := map[string]func([]string){"roles": roles, "registry": registryBench, "rewrite": rewrite, "fill": fill,
+		"inflight": inflight}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill -urls URL[,URL...] [flags]; -h tells them")
+		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill|inflight -urls URL[,URL...] [flags]; -h tells them")
 		os.Exit(2)
 	}
 	commands[os.Args[1]](os.Args[2:])
