@@ -28,11 +28,32 @@ static void the_stream_goes_first(void **state)
 static void the_engine_goes_first(void **state)
 {
     (void)state;
+    struct inbox heard;
     stream("S", ",'subjects':['s.*'],'allow_batched':true,'allow_atomic':true");
+    inbox_open(&heard, "_INBOX.answer.>", NULL);
     PUT("1", "0");
     PUT("2", "1");
     (void)publish_with("s.1", "_INBOX.answer",
                        "NATS/1.0\r\nNats-Batch-Id: a\r\nNats-Batch-Sequence: 1\r\n\r\n", "x");
+    assert_int_not_equal(world->engine->fast_bytes, 0);
+    assert_int_equal(world->engine->atomics.count, 1);
+    inbox_clear(&heard);
+
+    /* Only the fast batch's first message was proposed. It is stored, and gets no answer. */
+    world_restart();
+    world_wait(20 * NS_PER_S);
+    struct stream *s = state_stream(world->state, text_of(world->account->name), TEXT("S"));
+    assert_int_equal(stream_counts(s).last, 1);
+    assert_int_equal(heard.count, 0);
+
+    /* The new engine knows neither batch. */
+    assert_holds(request_with("s.1", "NATS/1.0\r\nNats-Batch-Id: a\r\nNats-Batch-Sequence: 2\r\n"
+                                     "Nats-Batch-Commit: 1\r\n\r\n", "x"), "\"err_code\":10176");
+    PUT("3", "1");
+    world_turn();
+    assert_holds(heard.body, "\"err_code\":10208");
+    assert_int_equal(stream_counts(s).last, 1);
+    inbox_close(&heard);
 }
 
 static unsigned any(unsigned below)
