@@ -16,12 +16,29 @@ import servers
 
 TESTS = Path(__file__).resolve().parent
 TIME_LIMIT_SECONDS = 180
+# Files with long tests start first, so that no worker begins one when the other workers are about to finish.
+SLOW_FILES = ["disk", "golden", "members", "recover", "damage", "matrix", "catchup", "ocis", "upgrade", "cluster"]
+# The tests of these files fill disks. They share one worker, so that only one of them delays other tests' fsyncs.
+SERIAL_FILES = ["disk"]
 FAILED = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser):
     parser.addoption("--server", default=str(TESTS.parent / "build" / "gannet"), help="the NATS server under test")
     parser.addoption("--keep", action="store_true", help="keep logs and data of passed tests too (tests/out)")
+
+
+def topic(item):
+    return item.path.stem.removesuffix("_test")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config, items):
+    items.sort(key=lambda item: SLOW_FILES.index(topic(item)) if topic(item) in SLOW_FILES else len(SLOW_FILES))
+    if config.pluginmanager.hasplugin("xdist"):
+        for item in items:
+            if topic(item) in SERIAL_FILES:
+                item.add_marker(pytest.mark.xdist_group("serial"))
 
 
 @pytest.fixture(autouse=True)
@@ -36,7 +53,7 @@ def isolation(request):
 @pytest.fixture
 def env(request):
     """Kills the servers of a test when it ends. A failed test leaves its logs and data in tests/out."""
-    name = request.path.stem.removesuffix("_test") + "." + request.node.name.removeprefix("test_")
+    name = topic(request.node) + "." + request.node.name.removeprefix("test_")
     folder = TESTS / "out" / re.sub(r"[^\w.-]", "_", name)
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
@@ -58,7 +75,7 @@ def pytest_runtest_call(item):
     signal.alarm(0)
     if "env" in item.funcargs:
         item.funcargs["env"].close()  # The CPU time of a child counts only after the child has exited.
-    item.user_properties.append(("cpu_seconds", sum(os.times()[:4]) - sum(before[:4])))
+    item.user_properties.append(("cpu_seconds", sum(os.times()[:4]) - sum(before[:4])))  # --junitxml reports it.
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -7,8 +7,8 @@ import subprocess
 import runner
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-OUT = os.path.join(runner.ROOT, "build", "interop")
-NATS_CLI = "github.com/nats-io/natscli/nats@v0.5.1"
+# Each pytest worker has its own folder, so that none replaces a program that another one runs.
+OUT = os.path.join(runner.ROOT, "build", "interop", os.environ.get("PYTEST_XDIST_WORKER", ""))
 
 
 def call(command, timeout=100, **kw):
@@ -67,15 +67,9 @@ def natsjs():
     return ["node", "--experimental-websocket", os.path.join(folder, "main.mjs")]
 
 
-@functools.cache
 def nats_cli():
-    """The command line tool: $NATS_CLI, or built by go."""
-    if os.environ.get("NATS_CLI"):
-        return os.environ["NATS_CLI"]
-    program = os.path.join(OUT, "nats")
-    if not os.path.exists(program):
-        build("go", ["go", "install", NATS_CLI], env={**os.environ, "GOBIN": OUT})
-    return program
+    """The command line tool: $NATS_CLI."""
+    return runner.program_from("NATS_CLI")
 
 
 def nats_server():

@@ -20,7 +20,7 @@ class Missing(Skip):
     """A client or tool is not installed. This skips the test, except in CI, where the test fails."""
 
 
-def program_from(variable):
+def program_from(variable: str) -> str:
     """Returns the program that an environment variable names. tests/run sets these variables."""
     path = os.environ.get(variable)
     if not path:
@@ -29,43 +29,43 @@ def program_from(variable):
 
 
 class Env:
-    def __init__(self, server, folder):
+    def __init__(self, server: str, folder: str) -> None:
         self.binary, self.folder, self.started = server, folder, []
 
-    def server(self, *args, name="n1", jetstream=True, start=True):
+    def server(self, *args: str, name: str = "n1", jetstream: bool = True, start: bool = True) -> servers.Server:
         folder = os.path.join(self.folder, f"{name}-{len(self.started)}")
         one = servers.Server(self.binary, folder, name, args, jetstream)
         self.started.append(one)
         return one.start() if start else one
 
-    def cluster(self, size=3, *args):
+    def cluster(self, size: int = 3, *args: str) -> servers.Cluster:
         cluster = servers.Cluster(self.binary, self.folder, size, args)
         self.started.extend(cluster.nodes)
         return cluster.start()
 
-    def file(self, name, text):
+    def file(self, name: str, text: str) -> str:
         path = os.path.join(self.folder, name)
         with open(path, "w") as f:
             f.write(text)
         return path
 
-    def is_gannet(self):
+    def is_gannet(self) -> bool:
         return os.path.basename(os.path.realpath(self.binary)) == "gannet"
 
-    def only_gannet(self):
+    def only_gannet(self) -> None:
         """Skips a test of Gannet's own behaviour when another server is under test."""
         if not self.is_gannet():
             raise Skip("tests behaviour that only Gannet has")
 
-    def nats_server(self):
+    def nats_server(self) -> str:
         """Returns the path of a nats-server to compare with."""
         return program_from("NATS_SERVER")
 
-    def released(self):
+    def released(self) -> str:
         """Returns the path of the last released Gannet."""
         return program_from("GANNET_RELEASED")
 
-    def close(self):
+    def close(self) -> None:
         for one in self.started:
             if one.process is not None:
                 one.kill()

@@ -4,8 +4,10 @@
 import argparse
 import os
 import re
+import shutil
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -59,11 +61,7 @@ def calls(paths: list[str], fix: bool) -> Iterator[Call]:
 
 
 def passes(call: Call) -> bool:
-    try:
-        done = subprocess.run(call.command, cwd=call.folder, capture_output=True, text=True, check=False)
-    except FileNotFoundError:
-        print(f"{call.command[0]} is not installed; tests/run --lint installs the linters")
-        return False
+    done = subprocess.run(call.command, cwd=call.folder, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         output = re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.stdout + done.stderr)
         print(output.replace(f"{ROOT}/", ""), end="", flush=True)
@@ -74,7 +72,6 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("paths", nargs="*", type=Path, help="only these files or folders")
     parser.add_argument("--fix", action="store_true", help="let clang-format and ruff rewrite the files")
-    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
     options = parser.parse_args()
     for path in options.paths:
         if not path.exists():
@@ -82,16 +79,20 @@ def main() -> int:
     wanted = [path.resolve() for path in options.paths] or [ROOT]
     new = sorted(set(tracked()) - exempt.listed())
     planned = list(calls([path for path in new if any(map((ROOT / path).is_relative_to, wanted))], options.fix))
-    results: dict[str, bool] = {}
+    missing = "FAIL" if os.environ.get("CI") else "skip"
+    results = {call.linter: "ok" if shutil.which(call.command[0]) else missing for call in planned}
+    for linter in results:
+        if results[linter] != "ok":
+            print(f"{linter} is not installed")
+    planned = [call for call in planned if results[call.linter] == "ok"]
     # With --fix, clang-format must have finished before clang-tidy reads the files.
-    with ThreadPoolExecutor(1 if options.fix else options.jobs) as pool:
-        for call, passed in zip(planned, pool.map(passes, planned)):
-            results[call.linter] = results.get(call.linter, True) and passed
-    for linter, passed in results.items():
-        print(f"{'ok  ' if passed else 'FAIL'} {linter}")
-    failed = list(results.values()).count(False)
-    print(f"{len(results) - failed} passed, {failed} failed")
-    return 1 if failed else 0
+    with ThreadPoolExecutor(1 if options.fix else len(os.sched_getaffinity(0))) as pool:
+        results |= {call.linter: "FAIL" for call, passed in zip(planned, pool.map(passes, planned)) if not passed}
+    for linter, result in results.items():
+        print(f"{result:4} {linter}")
+    counts = Counter(results.values())
+    print(f"{counts['ok']} passed, {counts['FAIL']} failed, {counts['skip']} skipped")
+    return 1 if counts["FAIL"] else 0
 
 
 if __name__ == "__main__":
