@@ -527,6 +527,9 @@ void broker_lame_duck(struct broker *b, void (*done)(void *ctx), void *ctx)
 {
     if (b->listener->lame_duck) return;
     b->lame_duck = (struct lame_duck){.o = b->o, .listener = b->listener, .done = done, .ctx = ctx};
+    struct cluster_peer *p = NULL;
+    while (b->parts.cluster != NULL && (p = cluster_peer_next(b->parts.cluster, p)) != NULL)
+        b->lame_duck.has_peers |= p->up;
     listener_shut(b->listener);
     ws_shut(b->ws);
     b->listener->lame_duck = true;

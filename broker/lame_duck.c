@@ -1,18 +1,42 @@
+/* lame_duck.c - see lame_duck.h.
+ *
+ * Client libraries do not repeat a request that was in flight when the connection closed. So the
+ * node first withholds a client's answers for a moment, which brings its callers to a wait, and
+ * only then closes the connection. The answers follow the client to its new node
+ * (parked_answers.h). */
 #include "broker/lame_duck.h"
 
 #include "broker/client/conn.h"
 
-#define LAME_DUCK_STEP_NS_MAX NS_PER_S /* between two clients */
+#define STEP_NS_MAX NS_PER_S /* between two clients */
+#define WITHHOLD_NS (250 * NS_PER_MS)
+#define RECONNECT_NS (5 * NS_PER_S) /* the request timeout of the client libraries */
+#define POLL_NS (50 * NS_PER_MS)
 
-static void lame_duck_end(struct lame_duck *d)
+/* Waits until the last clients have left and their answers are sent. */
+static void lame_duck_finish(struct env_timer *t)
 {
-    void (*done)(void *) = d->done;
-    d->done = NULL;
-    if (done != NULL) done(d->ctx);
+    struct lame_duck *d = CONTAINER_OF(t, struct lame_duck, timer);
+    bool waiting = d->has_peers && (d->listener->conn_count != 0 || d->parked.bytes != 0);
+    if (waiting && env_mono(d->o->env).ns < d->deadline.ns) {
+        env_timer_start(t, POLL_NS);
+    } else {
+        d->done(d->ctx);
+    }
 }
 
-/* Sends the next client away. Who goes after it gets nothing more from consumers, and has a step's time
- * to ack what it has. */
+static void send_away(const struct lame_duck *d, struct conn *c)
+{
+    if (!d->has_peers || c->state != CONN_OPEN) {
+        conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
+        return;
+    }
+    c->moving = true;
+    conn_timer_start(c, WITHHOLD_NS);
+}
+
+/* Sends one client away. The next one gets no more messages from consumers, and has one step's time
+ * to ack those that it has. */
 static void lame_duck_step(struct env_timer *t)
 {
     struct lame_duck *d = CONTAINER_OF(t, struct lame_duck, timer);
@@ -20,15 +44,17 @@ static void lame_duck_step(struct env_timer *t)
     bool sent = false;
     LIST_FOREACH (at, &d->listener->conns) {
         struct conn *c = CONTAINER_OF(at, struct conn, in_listener);
-        if (c->state >= CONN_ENDING) continue;
+        if (c->state >= CONN_ENDING || c->moving) continue;
         bool acks = c->cid != d->next && conn_subs_leave(c);
         if (sent || acks) next = c;
         if (next != NULL) break;
-        conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
+        send_away(d, c);
         sent = true;
     }
     if (next == NULL) {
-        lame_duck_end(d);
+        d->deadline.ns = env_mono(d->o->env).ns + RECONNECT_NS;
+        t->cb = lame_duck_finish;
+        lame_duck_finish(t);
         return;
     }
     d->next = next->cid;
@@ -42,7 +68,7 @@ static void lame_duck_grace_over(struct env_timer *t)
     uint64_t clients = d->listener->conn_count;
     if (d->o->lame_duck_duration_ns <= d->o->lame_duck_grace_ns) span_ns = 0;
     d->step_ns = clients == 0 ? 0 : span_ns / clients;
-    if (d->step_ns > LAME_DUCK_STEP_NS_MAX) d->step_ns = LAME_DUCK_STEP_NS_MAX;
+    if (d->step_ns > STEP_NS_MAX) d->step_ns = STEP_NS_MAX;
     d->timer.cb = lame_duck_step;
     lame_duck_step(t);
 }
@@ -50,6 +76,7 @@ static void lame_duck_grace_over(struct env_timer *t)
 void lame_duck_start(struct lame_duck *d)
 {
     bool alone = d->listener->conn_count == 0; /* then nobody is waited for */
+    if (d->has_peers) parked_answers_start(&d->parked, d->listener->o.router);
     env_timer_init(d->o->env, &d->timer, lame_duck_grace_over);
     env_timer_start(&d->timer, alone ? 0 : d->o->lame_duck_grace_ns);
 }
@@ -57,4 +84,5 @@ void lame_duck_start(struct lame_duck *d)
 void lame_duck_stop(struct lame_duck *d)
 {
     if (d->o != NULL) env_timer_stop(&d->timer);
+    parked_answers_stop(&d->parked);
 }

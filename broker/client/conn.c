@@ -434,6 +434,10 @@ static void conn_timer_due(struct wheel_entry *e)
         conn_tls_due(c);
         return;
     }
+    if (c->moving) {
+        conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
+        return;
+    }
     if (c->state == CONN_NEW && c->limits.auth_pending) {
         conn_end(c, PROTO_AUTH_TIMEOUT, CLOSE_AUTH_TIMEOUT);
         return;

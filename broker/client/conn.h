@@ -62,6 +62,7 @@ struct conn {
     bool connected;      /* a CONNECT was accepted */
     bool greeted;        /* and answered by the first PONG and an INFO: may get others */
     bool leaves;         /* it was told to: as from a lame duck */
+    bool moving;         /* about to be closed by lame_duck.c; its answers are withheld */
     bool asked;          /* something, and no answer has come since */
     bool denied;         /* the answer waits: too many failures of its address */
     bool checking_freed; /* the socket is gone, a worker still has the password */

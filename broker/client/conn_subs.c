@@ -152,6 +152,7 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     struct conn *c = sub->conn;
     if (c->state >= CONN_ENDING) return false;
     if (!c->echo && m->from == c) return false;
+    if (c->moving && router_for_inbox(m)) return false;
     struct text routed = m->deliver.bytes != 0 ? m->deliver : m->subject;
     if (s->filtered && !permissions_deliver(c->permissions, routed, sub->queue)) return false;
     if (m->trace != NULL) {

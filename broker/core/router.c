@@ -42,6 +42,8 @@ struct router {
     uint64_t random;
     void (*changed)(void *ctx, struct account *a, struct text subject);
     void *changed_ctx;
+    void (*unheard)(void *ctx, const struct message *m);
+    void *unheard_ctx;
     struct router_choice *choices; /* a stack: deliveries nest */
     size_t choice_count, choice_max;
     struct text *queues; /* scratch of one relay */
@@ -421,7 +423,22 @@ size_t router_publish(struct router *r, const struct message *msg)
     router_leave(r, m);
     ar->fanout_sum += delivered;
     if (delivered > ar->fanout_max) ar->fanout_max = delivered;
+    if (delivered == 0 && r->unheard != NULL && router_for_inbox(msg))
+        r->unheard(r->unheard_ctx, msg);
     return delivered;
+}
+
+bool router_for_inbox(const struct message *m)
+{
+    return m->answer && m->reply.bytes == 0 && subject_starts(m->subject, TEXT("_INBOX"));
+}
+
+void router_on_unheard(struct router *r,
+                       void (*unheard)(void *ctx, const struct message *m),
+                       void *ctx)
+{
+    r->unheard = unheard;
+    r->unheard_ctx = ctx;
 }
 
 void router_publish_local(struct router *r,

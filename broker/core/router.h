@@ -80,6 +80,10 @@ void router_unsubscribe(struct router *r, struct sub *s); /* harmless when not s
 /* Delivers to all plain subscriptions and to one member of each queue group: local first, then one peer.
  * Returns the number of deliveries (peers included). 0 with a reply: the caller answers 503 (no responders). */
 size_t router_publish(struct router *r, const struct message *m);
+/* Returns whether the message is this node's own answer to a client's request. */
+bool router_for_inbox(const struct message *m);
+/* Registers a callback for each such answer that router_publish could not deliver. NULL: none. */
+void router_on_unheard(struct router *r, void (*unheard)(void *ctx, const struct message *m), void *ctx);
 /* From a peer: local subscriptions only; never forwarded again. */
 void router_publish_local(struct router *r, const struct message *m, bool plain, const struct text *queues, size_t count);
 /* From a bystander: to this node's engine. False: it has no use for it. */

@@ -1,0 +1,86 @@
+/* parked_answers.c - see parked_answers.h. */
+#include "broker/parked_answers.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/base/limits.h"
+
+/* Further answers are dropped, and their requests time out. */
+#define PARKED_BYTES_MAX MIB(64)
+
+struct parked_answer {
+    struct list_node node;
+    struct parked_answers *owner;
+    struct router_watch watch;
+    struct message message;
+    char bytes[]; /* subject, header, body */
+};
+
+static size_t answer_bytes(const struct message *m)
+{
+    return sizeof(struct parked_answer) + m->subject.bytes + m->header.bytes + m->body.bytes;
+}
+
+static void answer_free(struct parked_answer *a)
+{
+    a->owner->bytes -= answer_bytes(&a->message);
+    router_unwatch(a->owner->router, &a->watch);
+    list_remove(&a->node);
+    free(a);
+}
+
+static void on_interest(struct router_watch *watch)
+{
+    struct parked_answer *a = CONTAINER_OF(watch, struct parked_answer, watch);
+    struct router *router = a->owner->router;
+    struct router_node node;
+    if (router_interest(router, watch->account, watch->subject, (struct text){0}, &node, 1) == 0)
+        return;
+    /* If the subscriber is still the moving client on this node, this parks the answer again. */
+    (void)router_publish(router, &a->message);
+    answer_free(a);
+}
+
+static struct text copy_to(char **at, struct text from)
+{
+    struct text copy = {.at = *at, .bytes = from.bytes};
+    if (from.bytes != 0) memcpy(*at, from.at, from.bytes);
+    *at += from.bytes;
+    return copy;
+}
+
+static void park(void *ctx, const struct message *m)
+{
+    struct parked_answers *p = ctx;
+    if (p->bytes + answer_bytes(m) > PARKED_BYTES_MAX) return;
+    struct parked_answer *a = check_alloc(answer_bytes(m));
+    char *at = a->bytes;
+    a->owner = p;
+    a->message = (struct message){.account = m->account, .answer = true};
+    a->message.subject = copy_to(&at, m->subject);
+    a->message.header = copy_to(&at, m->header);
+    a->message.body = copy_to(&at, m->body);
+    a->watch = (struct router_watch){
+        .account = m->account, .subject = a->message.subject, .changed = on_interest};
+    p->bytes += answer_bytes(m);
+    list_push_back(&p->answers, &a->node);
+    router_watch(p->router, &a->watch);
+}
+
+void parked_answers_start(struct parked_answers *p, struct router *router)
+{
+    *p = (struct parked_answers){.router = router};
+    list_init(&p->answers);
+    router_on_unheard(router, park, p);
+}
+
+void parked_answers_stop(struct parked_answers *p)
+{
+    if (p->router == NULL) return;
+    router_on_unheard(p->router, NULL, NULL);
+    LIST_FOREACH_SAFE (at, next, &p->answers) {
+        answer_free(CONTAINER_OF(at, struct parked_answer, node));
+    }
+    p->router = NULL;
+}
