@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import threading
 from pathlib import Path
 from unittest import mock
 
@@ -68,8 +69,9 @@ def env(request):
 def pytest_runtest_call(item):
     marker = item.get_closest_marker("time_limit")
     seconds = marker.args[0] if marker else TIME_LIMIT_SECONDS
-    signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the test took more than {seconds} s"))
-    signal.alarm(seconds)
+    if threading.current_thread() is threading.main_thread():  # With --verbose, xdist may use another thread.
+        signal.signal(signal.SIGALRM, lambda *_: pytest.fail(f"the test took more than {seconds} s"))
+        signal.alarm(seconds)
     before = os.times()
     yield
     signal.alarm(0)

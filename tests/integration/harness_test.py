@@ -1,0 +1,50 @@
+"""Tests the test harness: the closing count, skips, the time limit and the ports of parallel tests."""
+
+import os
+import subprocess
+import sys
+
+import runner
+import servers
+
+SAMPLE = """
+import time
+import pytest
+
+def test_passes(env):
+    assert not env.is_gannet()
+
+def test_is_for_gannet(env):
+    env.only_gannet()
+    assert False
+
+def test_needs_a_missing_program(env):
+    env.nats_server()
+
+@pytest.mark.time_limit(1)
+def test_hangs():
+    time.sleep(600)
+"""
+
+
+def closing_line(env, **variables):
+    hidden = ("CI", "NATS_SERVER", "PYTEST_ADDOPTS")
+    environment = {name: value for name, value in os.environ.items() if name not in hidden} | variables
+    command = [sys.executable, "-m", "pytest", "--server=/bin/true", env.file("sample.py", SAMPLE)]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True)
+    assert done.returncode == 1 and "the test took more than 1 s" in done.stdout, done.stdout + done.stderr
+    return done.stdout.splitlines()[-1]
+
+
+def test_skips_are_counted_and_a_missing_program_fails_in_ci(env):
+    assert closing_line(env) == "1 passed, 1 failed, 2 skipped"
+    assert closing_line(env, CI="true") == "1 passed, 2 failed, 1 skipped"
+
+
+def test_two_processes_never_get_the_same_port():
+    """Without reservations, two sets of 400 out of 12,000 ports would have about 13 in common."""
+    ours = {servers.free_port() for _ in range(400)}
+    script = "import servers; print(*(servers.free_port() for _ in range(400)))"
+    output = subprocess.check_output([sys.executable, "-c", script], cwd=runner.LIB)
+    theirs = {int(port) for port in output.split()}
+    assert len(ours) == len(theirs) == 400 and not ours & theirs
