@@ -199,12 +199,13 @@ static bool greeter_id_taken(struct cluster *c, const struct peer *p, const stru
     return false;
 }
 
-static bool has_older_peer(struct cluster *c)
+static uint32_t lowest_peer_level(struct cluster *c)
 {
+    uint32_t level = UINT32_MAX;
     for (struct cluster_peer *p = NULL; (p = cluster_peer_next(c, p)) != NULL;) {
-        if (p->up && p->level < c->o.level) return true;
+        if (p->up && p->level < level) level = p->level;
     }
-    return false;
+    return level;
 }
 
 /* Lets the gate check a dialer's credentials. If they pass, *self gets the same ones, so that
@@ -213,7 +214,7 @@ static enum hello_reason greeter_login(struct link *l, const struct hello *h, st
 {
     struct route_gate *gate = l->cluster->o.gate;
     if (gate == NULL || l->dialed) return REASON_NONE;
-    switch (gate->check(gate, h, l->sock, has_older_peer(l->cluster))) {
+    switch (gate->check(gate, h, l->sock, lowest_peer_level(l->cluster))) {
     case ROUTE_DENY:
         return REASON_AUTH;
     case ROUTE_RETRY:

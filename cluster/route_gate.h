@@ -18,11 +18,12 @@ struct route_gate {
     /* Sets the credentials of a greeting to host:port; host is NULL if that doesn't matter. The
      * texts are valid until the next reload. */
     void (*present)(struct route_gate *g, const char *host, int port, struct hello *out);
-    /* Checks the greeting of a node that dialled us. mixed: an older release is a peer now. */
+    /* Checks the greeting of a node that dialled us. peers_level: the lowest feature level among
+     * the peers that are up; UINT32_MAX if there are none. */
     enum route_verdict (*check)(struct route_gate *g,
                                 const struct hello *h,
                                 struct sock *s,
-                                bool mixed);
+                                uint32_t peers_level);
     uint64_t timeout_ns; /* Time for the handshake; 0: LINK_GREETING_NS. */
     bool changed;        /* A reload changed the rules by which the open links were admitted. */
 };

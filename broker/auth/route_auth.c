@@ -101,7 +101,8 @@ static enum route_verdict check_hash(struct route_auth *a, struct text password,
     return ROUTE_RETRY;
 }
 
-/* A node that claims an old level gains nothing once the cluster stores level 4: the greeter
+/* mixed: a node of an old level is a peer now.
+ * A node that claims an old level gains nothing once the cluster stores level 4: the greeter
  * refuses it for its level. */
 static bool takes_hash_as_text(const struct route_auth *a, const struct hello *h, bool mixed)
 {
@@ -141,14 +142,14 @@ static bool certificate_fits(struct route_auth *a, struct sock *s)
 }
 
 static enum route_verdict
-gate_check(struct route_gate *g, const struct hello *h, struct sock *s, bool mixed)
+gate_check(struct route_gate *g, const struct hello *h, struct sock *s, uint32_t peers_level)
 {
     struct route_auth *a = CONTAINER_OF(g, struct route_auth, gate);
     if (a->o.map || a->o.known_urls) {
         if (!certificate_fits(a, s)) return ROUTE_DENY;
         if (a->o.password == NULL) return ROUTE_ADMIT;
     }
-    return check_password(a, h, s, mixed);
+    return check_password(a, h, s, peers_level <= LEVEL_HASH_AS_TEXT);
 }
 
 /* ---- life ---- */
