@@ -513,6 +513,28 @@ static void the_name_asked_for_picks_the_certificate(void **state)
     tls_conf_free(sc);
 }
 
+static void a_dialled_name_matches_as_in_go(void **state)
+{
+    static const struct {
+        const char *host;
+        bool matches;
+    } rows[] = {
+        {"nats-0.nats-headless", true}, {"NATS-0.nats-headless.", true},
+        {"nats-headless", false},       {"a.b.nats-headless", false},
+        {"n1.part.test", false},        {"common.test", false},
+    };
+    (void)state;
+    certs_make(dir, "chart", "/CN=common.test", "DNS:*.nats-headless,DNS:n*.part.test");
+    struct tls_conf *sc = conf_of(&(struct tls_conf_options){0}, "chart");
+    struct tls_conf *cc =
+        conf_of(&(struct tls_conf_options){.ca_file = path("ca.pem"), .dials = true}, "two");
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        if (shows(cc, sc, rows[i].host) != rows[i].matches) fail_msg("%s", rows[i].host);
+    }
+    tls_conf_free(cc);
+    tls_conf_free(sc);
+}
+
 static void days_to_expiry_are_known(void **state)
 {
     (void)state;
@@ -566,6 +588,7 @@ int main(void)
         cmocka_unit_test(suites_have_the_names_of_go),
         cmocka_unit_test(a_renewed_certificate_is_taken_up),
         cmocka_unit_test(the_name_asked_for_picks_the_certificate),
+        cmocka_unit_test(a_dialled_name_matches_as_in_go),
         cmocka_unit_test(days_to_expiry_are_known),
     };
     return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
