@@ -17,13 +17,18 @@ void block_cache_init(struct block_cache *c, struct kv *kv, uint64_t bytes_max)
     list_init(&c->unused);
 }
 
+void block_cache_discard(struct kv *kv, struct cached_block *b)
+{
+    block_view_free(&b->view);
+    kv->ops->unpin(kv, &b->pin);
+    free(b);
+}
+
 static void forget(struct block_cache *c, struct cached_block *b)
 {
     map_take_u64(&c->by_number, b->number);
     c->bytes -= b->bytes;
-    block_view_free(&b->view);
-    c->kv->ops->unpin(c->kv, &b->pin);
-    free(b);
+    block_cache_discard(c->kv, b);
 }
 
 static void trim(struct block_cache *c, uint64_t bytes_max)
@@ -44,7 +49,8 @@ void block_cache_close(struct block_cache *c)
 
 static int damaged(uint64_t number, const char *how)
 {
-    LOG_CODE(ERR, LOG_CORRUPT, "block %llu: %s; nothing of it is served",
+    LOG_CODE(ERR, LOG_STORE_CORRUPT,
+             "Block %llu is corrupt (%s); its messages are not served until it is repaired",
              (unsigned long long)number, how);
     return E_CORRUPT;
 }
@@ -84,9 +90,7 @@ bool block_cache_has(const struct block_cache *c, uint64_t number)
 void block_cache_put(struct block_cache *c, struct cached_block *b)
 {
     if (block_cache_has(c, b->number)) { /* somebody who couldn't wait was faster */
-        block_view_free(&b->view);
-        c->kv->ops->unpin(c->kv, &b->pin);
-        free(b);
+        block_cache_discard(c->kv, b);
         return;
     }
     c->bytes += b->bytes;

@@ -30,6 +30,8 @@ void block_cache_close(struct block_cache *c);
 NODISCARD int block_cache_get(struct block_cache *c, uint64_t number, struct cached_block **out);
 /* The same without a cache, on any thread; NULL: it can't be read, nothing is said of it. */
 struct cached_block *block_cache_read(struct kv *kv, uint64_t number);
+/* Frees a block that block_cache_read returned. Thread: any. */
+void block_cache_discard(struct kv *kv, struct cached_block *b);
 /* Takes over one that was read so; nobody holds it yet. */
 void block_cache_put(struct block_cache *c, struct cached_block *b);
 bool block_cache_has(const struct block_cache *c, uint64_t number);

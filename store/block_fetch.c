@@ -4,6 +4,7 @@
 
 #include "store/base/limits.h"
 #include "store/store_types.h"
+#include "store/subjects/summary.h"
 
 #define UNDER_WAY_MAX 64u /* each pins a block */
 /* A window is refilled when a quarter is gone, and apply waits while half of it is under way: what
@@ -19,6 +20,7 @@ struct block_fetch {
     struct cached_block *block; /* NULL when it couldn't be read */
     uint64_t number;
     uint64_t ahead_bytes; /* 0: for a cursor */
+    bool for_apply;
 };
 
 static void fetch_run(struct env_job *job)
@@ -32,6 +34,8 @@ static void fetch_done(struct env_job *job)
     struct block_fetch *f = CONTAINER_OF(job, struct block_fetch, job);
     struct block_fetches *all = &f->store->fetches;
     uint64_t number = f->number;
+    bool for_apply = f->for_apply;
+    struct store *s = f->store;
     bool behind = block_fetch_behind(f->store);
     list_remove(&f->node);
     all->count -= f->ahead_bytes == 0;
@@ -42,6 +46,17 @@ static void fetch_done(struct env_job *job)
     else
         block_cache_put(&f->store->blocks, f->block);
     free(f);
+    block_fetch_finished(s, for_apply, number);
+}
+
+void block_fetch_finished(struct store *s, unsigned awaited, uint64_t number)
+{
+    struct block_fetches *all = &s->fetches;
+    all->awaited -= awaited;
+    if (awaited != 0 && all->awaited == 0) {
+        all->rounds++;
+        if (all->ready != NULL) all->ready(all->ready_ctx);
+    }
     if (all->loaded != NULL) all->loaded(all->ctx, number);
 }
 
@@ -64,16 +79,16 @@ void block_fetch_close(struct store *s)
     }
 }
 
-static bool there_or_under_way(const struct store *s, uint64_t number)
+static struct block_fetch *under_way(const struct store *s, uint64_t number)
 {
-    if (block_cache_has(&s->blocks, number)) return true;
     LIST_FOREACH (n, &s->fetches.under_way) {
-        if (CONTAINER_OF(n, struct block_fetch, node)->number == number) return true;
+        struct block_fetch *f = CONTAINER_OF(n, struct block_fetch, node);
+        if (f->number == number) return f;
     }
-    return false;
+    return NULL;
 }
 
-static void fetch(struct store *s, uint64_t number, uint64_t ahead_bytes)
+static struct block_fetch *fetch(struct store *s, uint64_t number, uint64_t ahead_bytes)
 {
     struct block_fetches *all = &s->fetches;
     struct block_fetch *f = check_alloc(sizeof *f);
@@ -85,13 +100,20 @@ static void fetch(struct store *s, uint64_t number, uint64_t ahead_bytes)
     all->count += ahead_bytes == 0;
     all->ahead_bytes += ahead_bytes;
     env_submit(s->env, all->readers[number % BLOCK_FETCH_READERS], &f->job);
+    return f;
 }
 
 bool block_fetch_start(struct store *s, uint64_t number)
 {
-    if (there_or_under_way(s, number)) return true;
-    if (s->fetches.count == UNDER_WAY_MAX) return false;
-    fetch(s, number, 0);
+    struct block_fetches *all = &s->fetches;
+    if (block_cache_has(&s->blocks, number)) return true;
+    struct block_fetch *f = under_way(s, number);
+    /* Apply must have a read of its own to wait for. */
+    bool room = all->count < UNDER_WAY_MAX || (all->for_apply && all->awaited == 0);
+    if (f == NULL && !room) return false;
+    if (f == NULL) f = fetch(s, number, 0);
+    all->awaited += all->for_apply && !f->for_apply;
+    f->for_apply |= all->for_apply;
     return true;
 }
 
@@ -131,7 +153,8 @@ void block_fetch_front(struct store_stream *ss)
         if (next <= w->end) continue;
         w->end = next;
         if (tail_find(&s->tail, e->number) != NULL || damage_known(s, e->number)) continue;
-        if (!there_or_under_way(s, e->number)) fetch(s, e->number, cost);
+        if (summary_lists_heads(e->summary) || block_cache_has(&s->blocks, e->number)) continue;
+        if (under_way(s, e->number) == NULL) (void)fetch(s, e->number, cost);
     }
 }
 

@@ -17,6 +17,9 @@ struct block_fetches {
     unsigned count;        /* of those, for cursors */
     uint64_t ahead_bytes;  /* of those, for removals */
     uint64_t failed; /* block that couldn't be read: whoever wants it reads it itself and is told */
+    bool for_apply;   /* Set while a store_ready_* call starts reads. */
+    unsigned awaited; /* Those reads, of blocks and of pages, that are still under way. */
+    unsigned rounds;  /* Times that apply has waited since the store last changed. */
     void (*loaded)(void *ctx, uint64_t number);
     void *ctx;
     void (*ready)(void *ctx); /* as store_options has it */
@@ -40,3 +43,6 @@ bool block_fetch_start(struct store *s, uint64_t number);
 void block_fetch_front(struct store_stream *ss);
 /* So much of that is still under way that the next entry's removals might overtake it. */
 bool block_fetch_behind(const struct store *s);
+/* Notifies the callers that wait: `awaited` of apply's reads have finished, and so has the read of
+ * block `number`, or of some pages if that is 0. */
+void block_fetch_finished(struct store *s, unsigned awaited, uint64_t number);

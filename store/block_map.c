@@ -67,70 +67,91 @@ void block_map_settled(struct store_stream *ss)
     ss->map.durable = true;
 }
 
-static _Noreturn void damaged(const struct store_stream *ss, stream_seq at, int rc)
+static _Noreturn void unreadable(const struct store_stream *ss, stream_seq at, int rc)
 {
-    FATAL(err_exit(rc), "block map of stream %u at %llu: %s", ss->id.stream, (unsigned long long)at,
-          err_text(rc));
+    FATAL(err_exit(rc), "cannot read the block map of stream %u at sequence %llu: %s",
+          ss->id.stream, (unsigned long long)at, err_text(rc));
 }
 
-/* The leaf under the iterator becomes resident. */
-static struct leaf *load(struct store_stream *ss, stream_seq at, struct text value)
+int block_map_read(struct kv *kv, struct key_stream id, stream_seq seq, struct leaf_read *out)
 {
-    struct leaf *l = NULL;
-    int rc = leaf_decode(ss, ss->id, at, value, &l);
-    if (rc != 0) damaged(ss, at, rc);
-    pages_add(&ss->store->pages, &l->page, false);
-    insert(&ss->map, l);
-    return l;
-}
-
-/* Looks in KV_STATE for the leaf that covers seq. best: the resident one so far. */
-static struct leaf *
-seek(struct store_stream *ss, stream_seq seq, struct leaf *best, stream_seq until)
-{
-    const struct kv_ops *ops = ss->store->kv->ops;
-    struct kv_iter *it = ops->iter_new(ss->store->kv, KV_STATE, false);
-    struct key key = keys_leaf(ss->id, seq);
+    const struct kv_ops *ops = kv->ops;
+    struct kv_iter *it = ops->iter_new(kv, KV_STATE, false);
+    struct key key = keys_leaf(id, seq);
+    *out = (struct leaf_read){.until = UINT64_MAX};
     ops->iter_seek_for_prev(it, key_text(&key));
-    stream_seq found, next;
-    int rc = ops->iter_error(it); /* the next seek forgets it */
-    if (rc != 0) damaged(ss, seq, rc);
-    bool any = ops->iter_valid(it) && keys_leaf_read(ops->iter_key(it), ss->id, &found);
-    if (any && (best == NULL || found > best->page.at)) best = load(ss, found, ops->iter_value(it));
-    if (any) {
+    int rc = ops->iter_error(it); /* The next seek would reset it. */
+    if (ops->iter_valid(it) && keys_leaf_read(ops->iter_key(it), id, &out->at)) {
+        out->record = slice_copy(ops->iter_value(it).at, ops->iter_value(it).bytes);
         ops->iter_next(it);
-        if (ops->iter_valid(it) && keys_leaf_read(ops->iter_key(it), ss->id, &next) && next < until)
-            until = next;
-    } else {
-        /* Nothing before seq is stored: the first stored leaf bounds a newer resident one. */
+    } else if (rc == 0) {
         ops->iter_seek(it, key_text(&key));
-        if (ops->iter_valid(it) && keys_leaf_read(ops->iter_key(it), ss->id, &next) && next < until)
-            until = next;
     }
-    rc = ops->iter_error(it);
-    if (rc != 0) damaged(ss, seq, rc);
+    if (ops->iter_valid(it)) (void)keys_leaf_read(ops->iter_key(it), id, &out->until);
+    if (rc == 0) rc = ops->iter_error(it);
     ops->iter_free(it);
-    if (best != NULL) best->until = until;
-    return best;
+    return rc;
 }
 
-/* The leaf that covers seq, which may hold no entry there; NULL: no leaf begins at or before it. */
-static struct leaf *leaf_at(struct store_stream *ss, stream_seq seq)
+/* Records that no leaf begins between the one that covers seq and read->until. If no leaf covers
+ * seq, an empty one at 0 takes the record. */
+void block_map_adopt(struct store_stream *ss, stream_seq seq, const struct leaf_read *read)
 {
     struct block_map *m = &ss->map;
     int at = resident(m, seq);
     struct leaf *l = at < 0 ? NULL : m->leaves[at];
-    bool next_known = (uint32_t)(at + 1) < m->count;
-    stream_seq until = next_known ? m->leaves[at + 1]->page.at : UINT64_MAX;
-    if (l == NULL || l->until <= seq) {
-        if (m->durable) {
-            l = seek(ss, seq, l, until);
-        } else if (l != NULL) {
-            l->until = until;
+    stream_seq until = (uint32_t)(at + 1) < m->count ? m->leaves[at + 1]->page.at : UINT64_MAX;
+    if (l == NULL || read->at > l->page.at) {
+        struct text record = kv_text(read->record.at, read->record.bytes);
+        if (record.at == NULL) l = leaf_new(ss, ss->id, 0);
+        int rc = record.at == NULL ? 0 : leaf_decode(ss, ss->id, read->at, record, &l);
+        if (rc != 0) unreadable(ss, read->at, rc);
+        pages_add(&ss->store->pages, &l->page, false);
+        insert(m, l);
+    }
+    l->until = read->until < until ? read->until : until;
+}
+
+bool block_map_resident(const struct store_stream *ss, stream_seq seq)
+{
+    int at = resident(&ss->map, seq);
+    return !ss->map.durable || (at >= 0 && seq < ss->map.leaves[at]->until);
+}
+
+/* Returns the leaf that covers seq, which may have no entry there. */
+static struct leaf *leaf_at(struct store_stream *ss, stream_seq seq)
+{
+    struct block_map *m = &ss->map;
+    int at = resident(m, seq);
+    if (at < 0 || m->leaves[at]->until <= seq) {
+        struct leaf_read read = {.until = UINT64_MAX};
+        ss->store->work.loop_reads += m->durable;
+        int rc = m->durable ? block_map_read(ss->store->kv, ss->id, seq, &read) : 0;
+        if (rc != 0) unreadable(ss, seq, rc);
+        block_map_adopt(ss, seq, &read);
+        slice_release(&read.record);
+        at = resident(m, seq);
+    }
+    m->leaves[at]->page.referenced = true;
+    return m->leaves[at];
+}
+
+bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward)
+{
+    if (!ss->map.durable) return true;
+    while (block_map_resident(ss, seq)) {
+        const struct leaf *l = leaf_at(ss, seq);
+        if (forward) {
+            bool found = l->count > 0 && leaf_entry_last(&l->entries[l->count - 1]) >= seq;
+            if (found || l->until == UINT64_MAX) return true;
+            seq = l->until;
+        } else {
+            if ((l->count > 0 && l->entries[0].first <= seq) || l->page.at == 0) return true;
+            seq = l->page.at - 1;
         }
     }
-    if (l != NULL) l->page.referenced = true;
-    return l;
+    page_fetch_leaf(ss, seq);
+    return false;
 }
 
 static struct leaf *leaf_after(struct store_stream *ss, struct leaf *l)
@@ -140,27 +161,6 @@ static struct leaf *leaf_after(struct store_stream *ss, struct leaf *l)
         if (next != l) return next;
     }
     return NULL;
-}
-
-/* The first leaf that begins after seq, when none begins before. */
-static struct leaf *leaf_first(struct store_stream *ss, stream_seq seq)
-{
-    struct block_map *m = &ss->map;
-    stream_seq first = m->count == 0 ? UINT64_MAX : m->leaves[0]->page.at;
-    if (m->durable) {
-        const struct kv_ops *ops = ss->store->kv->ops;
-        struct kv_iter *it = ops->iter_new(ss->store->kv, KV_STATE, false);
-        struct key key = keys_leaf(ss->id, seq);
-        stream_seq found;
-        ops->iter_seek(it, key_text(&key));
-        if (ops->iter_valid(it) && keys_leaf_read(ops->iter_key(it), ss->id, &found) &&
-            found < first)
-            first = found;
-        int rc = ops->iter_error(it);
-        if (rc != 0) damaged(ss, seq, rc);
-        ops->iter_free(it);
-    }
-    return first == UINT64_MAX ? NULL : leaf_at(ss, first);
 }
 
 static struct leaf *modify(struct store_stream *ss, struct leaf *l)
@@ -178,8 +178,8 @@ static void resized(struct store_stream *ss, struct leaf *l)
 void block_map_append(struct store_stream *ss, struct leaf_entry e)
 {
     struct leaf *l = leaf_at(ss, e.first);
-    if (l == NULL || l->count == LEAF_ENTRIES) {
-        if (l != NULL) l->until = e.first;
+    if (l->count == LEAF_ENTRIES) {
+        l->until = e.first;
         l = leaf_new(ss, ss->id, e.first);
         l->until = UINT64_MAX;
         pages_add(&ss->store->pages, &l->page, true);
@@ -193,9 +193,7 @@ void block_map_append(struct store_stream *ss, struct leaf_entry e)
 
 bool block_map_next(struct store_stream *ss, stream_seq seq, struct map_at *at)
 {
-    struct leaf *l = leaf_at(ss, seq);
-    if (l == NULL) l = leaf_first(ss, seq);
-    for (; l != NULL; l = leaf_after(ss, l)) {
+    for (struct leaf *l = leaf_at(ss, seq); l != NULL; l = leaf_after(ss, l)) {
         int i = leaf_find(l, seq);
         if (i < 0 || leaf_entry_last(&l->entries[i]) < seq) i++;
         if ((uint32_t)i < l->count) {
@@ -208,7 +206,7 @@ bool block_map_next(struct store_stream *ss, stream_seq seq, struct map_at *at)
 
 bool block_map_prev(struct store_stream *ss, stream_seq seq, struct map_at *at)
 {
-    for (struct leaf *l = leaf_at(ss, seq); l != NULL; l = leaf_at(ss, l->page.at - 1)) {
+    for (struct leaf *l = leaf_at(ss, seq);; l = leaf_at(ss, l->page.at - 1)) {
         int i = leaf_find(l, seq);
         if (i >= 0) {
             *at = (struct map_at){.leaf = l, .index = (uint32_t)i};
@@ -216,13 +214,11 @@ bool block_map_prev(struct store_stream *ss, stream_seq seq, struct map_at *at)
         }
         if (l->page.at == 0) return false;
     }
-    return false;
 }
 
 bool block_map_find(struct store_stream *ss, stream_seq seq, struct map_at *at)
 {
     struct leaf *l = leaf_at(ss, seq);
-    if (l == NULL) return false;
     int i = leaf_find(l, seq);
     if (i < 0 || leaf_entry_last(&l->entries[i]) < seq) return false;
     *at = (struct map_at){.leaf = l, .index = (uint32_t)i};
@@ -280,7 +276,15 @@ void block_map_replace(struct store_stream *ss, struct map_at *at, struct leaf_e
     struct leaf_entry *old = block_map_entry(at);
     segments_sub(&ss->store->segments, old->number, old->live_bytes);
     tail_unneeded(&ss->store->tail, old->number);
-    free(old->bits);
+    leaf_entry_free(old);
     *old = e;
+    resized(ss, at->leaf);
+}
+
+void block_map_summarize(struct store_stream *ss, struct map_at *at, struct slice summary)
+{
+    at->leaf = modify(ss, at->leaf);
+    slice_release(&block_map_entry(at)->summary);
+    block_map_entry(at)->summary = summary;
     resized(ss, at->leaf);
 }

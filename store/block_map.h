@@ -27,7 +27,7 @@ void block_map_close(struct store_stream *ss);
 void block_map_install(struct store_stream *ss, struct leaf *from, struct leaf *to);
 /* A leaf's row is durable. */
 void block_map_settled(struct store_stream *ss);
-/* A sealed block behind all others. Takes e.bits. */
+/* A sealed block behind all others. Takes e.bits and e.summary. */
 void block_map_append(struct store_stream *ss, struct leaf_entry e);
 /* The entry that covers seq; else the next one; else false. */
 bool block_map_next(struct store_stream *ss, stream_seq seq, struct map_at *at);
@@ -41,5 +41,23 @@ bool block_map_kill(struct store_stream *ss, struct map_at *at, stream_seq seq, 
 void block_map_shrink(struct store_stream *ss, struct map_at *at, uint32_t live, uint32_t bytes);
 /* The whole entry is dead. */
 void block_map_drop(struct store_stream *ss, struct map_at *at);
-/* The entry's messages lie in another block now, whose entry replaces it. Takes e.bits. */
+/* The entry's messages lie in another block now, whose entry replaces it. Takes e.bits and e.summary. */
 void block_map_replace(struct store_stream *ss, struct map_at *at, struct leaf_entry e);
+/* Gives the entry a summary, whose reference it takes. */
+void block_map_summarize(struct store_stream *ss, struct map_at *at, struct slice summary);
+
+/* What RocksDB has around one sequence. */
+struct leaf_read {
+    struct slice record; /* The last leaf that begins at or before it; empty if there is none. */
+    stream_seq at;       /* That leaf's key, or 0. */
+    stream_seq until;    /* The next leaf's key, or UINT64_MAX. */
+};
+/* Thread: any. Errors: E_CORRUPT, E_IO. */
+NODISCARD int
+block_map_read(struct kv *kv, struct key_stream id, stream_seq seq, struct leaf_read *out);
+/* Caches the result, unless newer leaves are resident. No flush may have completed since the read. */
+void block_map_adopt(struct store_stream *ss, stream_seq seq, const struct leaf_read *read);
+/* Returns true if finding the leaf of seq needs no read. */
+bool block_map_resident(const struct store_stream *ss, stream_seq seq);
+/* Returns true if block_map_next (forward) or block_map_prev needs no read. Otherwise starts it. */
+bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward);

@@ -168,8 +168,7 @@ static stream_seq next_moved(const struct leaf_entry *e, stream_seq seq)
 
 static void clean_block(struct cleaner *c, const struct read_block *r)
 {
-    uint64_t id = (uint64_t)r->view.of.account << 32 | r->view.of.stream;
-    struct store_stream *ss = map_get_u64(&c->store->by_id, id);
+    struct store_stream *ss = store_stream_by_id(c->store, r->view.of);
     struct map_at at;
     if (ss == NULL || !block_map_find(ss, r->view.first, &at)) return;
     struct leaf_entry *e = block_map_entry(&at);
@@ -204,8 +203,9 @@ static void keep_damaged(struct cleaner *c)
         struct segment *g = &s->at[i];
         if (g->first < c->first || g->last > c->last || g->live_bytes == 0) continue;
         g->kept = true;
-        LOG_CODE(ERR, LOG_CORRUPT,
-                 "damaged blocks up to %llu keep their segment from being cleaned",
+        LOG_CODE(ERR, LOG_STORE_CORRUPT,
+                 "The segment up to block %llu has corrupt blocks; its disk space is reclaimed "
+                 "after they are repaired",
                  (unsigned long long)g->last);
     }
 }

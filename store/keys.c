@@ -107,13 +107,6 @@ bool keys_leaf_read(struct text key, struct key_stream s, uint64_t *first)
     return true;
 }
 
-bool keys_bucket_read(struct text key, struct key_stream s, uint32_t *bucket)
-{
-    if (key.bytes != 13 || !of_stream(key, 'S', s)) return false;
-    *bucket = get_u32(key.at + 9);
-    return true;
-}
-
 bool keys_foreign(struct text key)
 {
     return key.bytes > 0 && key.at[0] >= 'a' && key.at[0] <= 'z';

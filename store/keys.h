@@ -6,7 +6,8 @@
  *          G u32 page                    128 segments
  *          T u32 account u32 stream      counters of a stream
  *          B u32 account u32 stream u64  block map leaf, by its first sequence
- *          S u32 account u32 stream u32  subject page, by its bucket
+ *          R u32 account u32 stream ...  a subject's row, by the subject
+ *          S u32 account u32 stream u32  hash bucket of subjects; before feature level 4
  *          Z u32 account u32 stream      a deleted stream whose blocks are not all given back
  *          a..z ...                      rows of store/state/, under prefixes of its own
  */
@@ -33,7 +34,7 @@ static inline struct text key_text(const struct key *k)
 struct key keys_data(uint64_t number);
 struct key keys_meta(void);
 struct key keys_segments(uint32_t page);
-/* kind: T, B, S or Z; the prefix of all rows of that kind of the stream. */
+/* kind: T, B, R, S or Z; the prefix of all rows of that kind of the stream. */
 struct key keys_stream(char kind, struct key_stream s);
 struct key keys_leaf(struct key_stream s, uint64_t first);
 struct key keys_bucket(struct key_stream s, uint32_t bucket);
@@ -43,6 +44,5 @@ bool keys_data_read(struct text key, uint64_t *number);
 bool keys_segments_read(struct text key, uint32_t *page);
 bool keys_stream_read(struct text key, char kind, struct key_stream *s);
 bool keys_leaf_read(struct text key, struct key_stream s, uint64_t *first);
-bool keys_bucket_read(struct text key, struct key_stream s, uint32_t *bucket);
 /* May store/state/ use it? */
 bool keys_foreign(struct text key);

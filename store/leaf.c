@@ -1,8 +1,8 @@
-/* leaf.c - the bytes of a leaf:
- *   u8 format, u16 entries, then per entry
- *   u64 first, u64 block number, i64 time, u32 span, u32 live, u32 bytes, u32 live bytes, u8 form,
- * set The set of live sequences has the smallest of three forms: 0 all (nothing follows), 1 a
- * bitmap of span bits, 2 u16 count and as many u16 offsets. */
+/* leaf.c - the bytes of a leaf: u8 format, u16 entries, then per entry
+ *   u64 first, u64 block number, i64 time, u32 span, u32 live, u32 bytes, u32 live bytes,
+ *   u8 form and the set of live sequences, and in VALUES_FORMAT_INDEXED a text32 summary.
+ * The set has the smallest of three forms: 0, all are live; 1, a bitmap of span bits; 2, a u16 count
+ * and as many u16 offsets. A leaf without summaries keeps the older format. */
 #include "store/leaf.h"
 
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 #include "store/base/err.h"
 #include "store/base/reader.h"
 #include "store/block_map.h"
+#include "store/subjects/summary.h"
 #include "store/values.h"
 
 enum { FORM_ALL, FORM_BITMAP, FORM_OFFSETS };
@@ -30,6 +31,7 @@ static struct page *page_clone(const struct page *p)
     memcpy(c->entries, l->entries, l->count * sizeof *c->entries);
     for (uint32_t i = 0; i < c->count; i++) {
         struct leaf_entry *e = &c->entries[i];
+        e->summary = slice_ref(e->summary);
         if (e->bits == NULL) continue;
         size_t bytes = leaf_bit_words(e->span) * sizeof *e->bits;
         uint64_t *bits = check_alloc(bytes);
@@ -54,7 +56,7 @@ static void page_free(struct page *p)
 {
     struct leaf *l = leaf_of(p);
     for (uint32_t i = 0; i < l->count; i++)
-        free(l->entries[i].bits);
+        leaf_entry_free(&l->entries[i]);
     free(l->entries);
     free(l);
 }
@@ -62,11 +64,6 @@ static void page_free(struct page *p)
 static bool page_empty(const struct page *p)
 {
     return leaf_of(p)->count == 0;
-}
-
-static struct key page_key(const struct page *p)
-{
-    return keys_leaf(p->id, p->at);
 }
 
 static void encode_offsets(struct writer *w, const struct leaf_entry *e)
@@ -94,11 +91,13 @@ static void encode_set(struct writer *w, const struct leaf_entry *e)
     }
 }
 
-static struct text page_encode(const struct page *p, struct writer *w)
+struct text leaf_encode(const struct leaf *l, struct writer *w)
 {
-    const struct leaf *l = leaf_of(p);
+    bool summaries = false;
+    for (uint32_t i = 0; i < l->count; i++)
+        summaries |= l->entries[i].summary.bytes != 0;
     w->bytes = 0;
-    writer_u8(w, VALUES_FORMAT);
+    writer_u8(w, summaries ? VALUES_FORMAT_INDEXED : VALUES_FORMAT);
     writer_u16(w, (uint16_t)l->count);
     for (uint32_t i = 0; i < l->count; i++) {
         const struct leaf_entry *e = &l->entries[i];
@@ -110,8 +109,20 @@ static struct text page_encode(const struct page *p, struct writer *w)
         writer_u32(w, e->bytes);
         writer_u32(w, e->live_bytes);
         encode_set(w, e);
+        if (summaries) writer_text32(w, kv_text(e->summary.at, e->summary.bytes));
     }
     return writer_all(w);
+}
+
+static void
+page_write(const struct page *p, struct kv *kv, struct kv_batch *batch, struct writer *scratch)
+{
+    struct key key = keys_leaf(p->id, p->at);
+    if (page_empty(p)) {
+        kv->ops->batch_del(batch, KV_STATE, key_text(&key));
+    } else {
+        kv->ops->batch_put(batch, KV_STATE, key_text(&key), leaf_encode(leaf_of(p), scratch));
+    }
 }
 
 static const struct page_class leaf_class = {
@@ -120,8 +131,7 @@ static const struct page_class leaf_class = {
     .settled = page_settled,
     .free = page_free,
     .empty = page_empty,
-    .key = page_key,
-    .encode = page_encode,
+    .write = page_write,
 };
 
 struct leaf *leaf_new(struct store_stream *of, struct key_stream id, stream_seq at)
@@ -171,6 +181,14 @@ static int decode_entry(struct reader *r, stream_seq above, struct leaf_entry *e
     return decode_set(r, e);
 }
 
+static int decode_summary(struct reader *r, struct leaf_entry *e)
+{
+    struct text summary = reader_text32(r);
+    if (r->bad || (summary.bytes != 0 && !summary_valid(summary))) return E_CORRUPT;
+    if (summary.bytes != 0) e->summary = slice_copy(summary.at, summary.bytes);
+    return 0;
+}
+
 int leaf_decode(struct store_stream *of,
                 struct key_stream id,
                 stream_seq at,
@@ -181,7 +199,7 @@ int leaf_decode(struct store_stream *of,
     uint8_t format = reader_u8(&r);
     uint16_t count = reader_u16(&r);
     if (r.bad || count == 0 || count > LEAF_ENTRIES) return E_CORRUPT;
-    if (format != VALUES_FORMAT) return E_VERSION;
+    if (format != VALUES_FORMAT && format != VALUES_FORMAT_INDEXED) return E_VERSION;
     struct leaf *l = leaf_new(of, id, at);
     l->max = count;
     l->entries = check_realloc(l->entries, l->max * sizeof *l->entries);
@@ -190,6 +208,7 @@ int leaf_decode(struct store_stream *of,
     while (rc == 0 && l->count < count) {
         struct leaf_entry *e = &l->entries[l->count++];
         rc = decode_entry(&r, above, e);
+        if (rc == 0 && format == VALUES_FORMAT_INDEXED) rc = decode_summary(&r, e);
         above = leaf_entry_last(e) + 1;
     }
     if (rc == 0 && r.at != r.end) rc = E_CORRUPT;
@@ -205,8 +224,10 @@ int leaf_decode(struct store_stream *of,
 uint64_t leaf_bytes(const struct leaf *l)
 {
     uint64_t bytes = sizeof *l + l->max * sizeof *l->entries;
-    for (uint32_t i = 0; i < l->count; i++)
+    for (uint32_t i = 0; i < l->count; i++) {
+        bytes += l->entries[i].summary.bytes;
         if (l->entries[i].bits != NULL) bytes += leaf_bit_words(l->entries[i].span) * 8;
+    }
     return bytes;
 }
 
@@ -240,12 +261,18 @@ void leaf_insert(struct leaf *l, uint32_t index, struct leaf_entry e)
 void leaf_remove(struct leaf *l, uint32_t index)
 {
     CHECK(index < l->count);
-    free(l->entries[index].bits);
+    leaf_entry_free(&l->entries[index]);
     l->count--;
     memmove(&l->entries[index], &l->entries[index + 1], (l->count - index) * sizeof *l->entries);
     if (l->count > 0 || l->max <= 4) return;
     l->max = 4; /* it waits, empty, for the flush that deletes its row */
     l->entries = check_realloc(l->entries, l->max * sizeof *l->entries);
+}
+
+void leaf_entry_free(struct leaf_entry *e)
+{
+    free(e->bits);
+    slice_release(&e->summary);
 }
 
 void leaf_entry_clear(struct leaf_entry *e, stream_seq seq)

@@ -1,5 +1,5 @@
 /* leaf.h - a leaf of a stream's block map: up to 128 blocks in sequence order, and which of their
- * messages live. A delete is a bit here; nothing else is written for it. Thread: loop; encode()
+ * messages live. A delete is a bit here; nothing else is written for it. Thread: loop; encoding
  * of a frozen leaf: the store writer. Source: store.md 1.2. */
 #pragma once
 
@@ -16,6 +16,7 @@ struct leaf_entry {
     uint32_t live;
     uint32_t bytes, live_bytes; /* as store_counts counts them: when written, and of what lives */
     uint64_t *bits;             /* NULL: all live, but for what lies below the stream's first */
+    struct slice summary;       /* See summary.h. Empty in a block from before feature level 4. */
 };
 
 struct leaf {
@@ -32,11 +33,14 @@ NODISCARD int leaf_decode(struct store_stream *of,
                           stream_seq at,
                           struct text value,
                           struct leaf **out);
+/* Replaces the writer's content by the leaf's record. */
+struct text leaf_encode(const struct leaf *l, struct writer *w);
 uint64_t leaf_bytes(const struct leaf *l);
 /* The last entry that begins at or before seq; -1: none. */
 int leaf_find(const struct leaf *l, stream_seq seq);
-void leaf_insert(struct leaf *l, uint32_t index, struct leaf_entry e); /* takes e.bits */
+void leaf_insert(struct leaf *l, uint32_t index, struct leaf_entry e); /* takes e.bits and e.summary */
 void leaf_remove(struct leaf *l, uint32_t index);
+void leaf_entry_free(struct leaf_entry *e);
 
 static inline stream_seq leaf_entry_last(const struct leaf_entry *e)
 {

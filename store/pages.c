@@ -2,6 +2,10 @@
 
 #include "store/base/bug.h"
 
+/* A row takes the store writer about a microsecond, during which it writes no blocks. */
+#define FLUSH_ROWS 200000
+#define SHED_PAGES 16 /* Per call of pages_trim. */
+
 static struct page *page_of(struct list_node *n)
 {
     return CONTAINER_OF(n, struct page, node);
@@ -9,7 +13,8 @@ static struct page *page_of(struct list_node *n)
 
 void pages_init(struct pages *ps, uint64_t bytes_max)
 {
-    *ps = (struct pages){.bytes_max = bytes_max};
+    *ps = (struct pages){.bytes_max = bytes_max, .epoch = 1};
+    list_init(&ps->lean);
     list_init(&ps->clean);
     list_init(&ps->dirty);
     list_init(&ps->frozen);
@@ -27,6 +32,7 @@ void pages_close(struct pages *ps)
 {
     free_all(&ps->clean);
     free_all(&ps->dirty);
+    free_all(&ps->lean);
     free_all(&ps->frozen);
     *ps = (struct pages){0};
 }
@@ -65,9 +71,9 @@ struct page *pages_modify(struct pages *ps, struct page *p)
 
 void pages_resized(struct pages *ps, struct page *p, uint64_t bytes)
 {
-    CHECK(p->dirty && p->epoch == ps->epoch);
+    CHECK(!pages_frozen(ps, p));
     ps->bytes += bytes - p->bytes;
-    ps->dirty_bytes += bytes - p->bytes;
+    if (p->dirty) ps->dirty_bytes += bytes - p->bytes;
     p->bytes = bytes;
 }
 
@@ -90,19 +96,28 @@ void pages_drop(struct pages *ps, struct page *p)
     p->of = NULL;
 }
 
+bool pages_flush_due(const struct pages *ps)
+{
+    return ps->dirty_bytes > ps->bytes_max / 2 || ps->dirty_rows >= FLUSH_ROWS;
+}
+
 void pages_freeze(struct pages *ps)
 {
     CHECK(list_empty(&ps->frozen));
     ps->epoch++;
+    list_splice(&ps->frozen, &ps->lean);
     list_splice(&ps->frozen, &ps->dirty);
+    ps->dirty_rows = 0;
     ps->frozen_bytes = ps->dirty_bytes;
     ps->dirty_bytes = 0;
 }
 
 bool pages_thaw(struct pages *ps, size_t max)
 {
+    ps->thaws++;
     for (; max > 0 && !list_empty(&ps->frozen); max--) {
         struct page *p = page_of(list_pop_front(&ps->frozen));
+        p->dirty = false;
         if (p->of != NULL) p->class->settled(p);
         if (p->replaced || p->class->empty(p)) {
             if (!p->replaced) p->class->install(p, NULL);
@@ -110,7 +125,6 @@ bool pages_thaw(struct pages *ps, size_t max)
             p->class->free(p);
             continue;
         }
-        p->dirty = false;
         list_push_back(&ps->clean, &p->node);
     }
     if (!list_empty(&ps->frozen)) return false;
@@ -124,10 +138,25 @@ static void evict(struct pages *ps, struct page *p)
     page_end(ps, p);
 }
 
+/* Under random writes most of a dirty page is unchanged rows. Dropping those lets a flush wait until
+ * it has enough to write. */
+static void shed(struct pages *ps)
+{
+    for (int i = 0; i < SHED_PAGES && !list_empty(&ps->dirty); i++) {
+        if (ps->dirty_bytes <= ps->bytes_max / 8 * 3) return;
+        struct page *p = page_of(list_pop_front(&ps->dirty));
+        list_push_back(&ps->lean, &p->node);
+        if (p->class->shed != NULL) p->class->shed(p);
+    }
+}
+
 void pages_trim(struct pages *ps)
 {
-    if (ps->bytes <= ps->bytes_max || ps->held != 0) return;
-    while (ps->bytes > ps->bytes_max && !list_empty(&ps->clean)) {
+    if (ps->held != 0) return;
+    if (ps->dirty_bytes > ps->bytes_max / 8 * 3) shed(ps);
+    if (ps->bytes + ps->charged <= ps->bytes_max) return;
+    while (ps->bytes + ps->charged > ps->bytes_max && ps->bytes > ps->bytes_max / 4 &&
+           !list_empty(&ps->clean)) {
         struct page *p = page_of(list_first(&ps->clean));
         if (!p->referenced) {
             evict(ps, p);
@@ -137,6 +166,6 @@ void pages_trim(struct pages *ps)
         list_remove(&p->node);
         list_push_back(&ps->clean, &p->node);
     }
-    while (BUG_EVICT_DIRTY && ps->bytes > ps->bytes_max && !list_empty(&ps->dirty))
-        evict(ps, page_of(list_first(&ps->dirty)));
+    while (BUG_EVICT_DIRTY && ps->bytes > ps->bytes_max && !list_empty(&ps->lean))
+        evict(ps, page_of(list_first(&ps->lean)));
 }

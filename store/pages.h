@@ -8,7 +8,7 @@
  *
  * Changing a frozen page clones it: the owner goes on with the clone, the original is freed when
  * the flush is done. Freezing moves one list, so it costs nothing however many pages are dirty.
- * Thread: loop; encode() of frozen pages: the store writer. */
+ * Thread: loop; write() of frozen pages: the store writer. */
 #pragma once
 
 #include <stdbool.h>
@@ -17,6 +17,7 @@
 #include "store/base/list.h"
 #include "store/base/writer.h"
 #include "store/keys.h"
+#include "store/kv.h"
 
 struct store_stream;
 struct page;
@@ -28,9 +29,11 @@ struct page_class {
                     struct page *to); /* in the owner's table; to NULL: forget it */
     void (*settled)(struct page *p);  /* its row is durable */
     void (*free)(struct page *p);
-    bool (*empty)(const struct page *p); /* its row is deleted instead of written */
-    struct key (*key)(const struct page *p);
-    struct text (*encode)(const struct page *p, struct writer *scratch); /* store writer */
+    bool (*empty)(const struct page *p); /* The page is dropped once it is flushed. */
+    /* Adds the page's changes to a flush's batch. Thread: the store writer. */
+    void (*write)(const struct page *p, struct kv *kv, struct kv_batch *b, struct writer *scratch);
+    /* Frees the parts of a dirty page that RocksDB already has. May be NULL. */
+    void (*shed)(struct page *p);
 };
 
 struct page {
@@ -49,6 +52,10 @@ struct page {
 
 struct pages {
     struct list clean, dirty, frozen;
+    struct list lean; /* Dirty pages that have been shed. */
+    uint64_t dirty_rows; /* Subject rows that the next flush writes. */
+    uint64_t charged;    /* Memory of others, for which clean pages are evicted. */
+    uint64_t thaws;      /* Times that frozen pages became clean. */
     uint64_t bytes, dirty_bytes, frozen_bytes, bytes_max;
     uint32_t epoch;
     uint32_t held; /* somebody stands on a page: nothing is evicted */
@@ -57,6 +64,12 @@ struct pages {
 static inline bool pages_frozen(const struct pages *ps, const struct page *p)
 {
     return p->dirty && p->epoch != ps->epoch;
+}
+
+/* Returns true if the changes made in that epoch are in RocksDB. */
+static inline bool pages_durable(const struct pages *ps, uint32_t epoch)
+{
+    return epoch < ps->epoch - (list_empty(&ps->frozen) ? 0 : 1);
 }
 
 void pages_init(struct pages *ps, uint64_t bytes_max);
@@ -69,6 +82,8 @@ struct page *pages_modify(struct pages *ps, struct page *p);
 void pages_resized(struct pages *ps, struct page *p, uint64_t bytes);
 /* The owner has no use for it any more and has forgotten it. */
 void pages_drop(struct pages *ps, struct page *p);
+/* Returns true if enough is dirty for a flush. */
+bool pages_flush_due(const struct pages *ps);
 /* The flush takes all that is dirty; nothing may be frozen. */
 void pages_freeze(struct pages *ps);
 /* The flush is durable: frozen pages are clean, empty ones go. At most max of them; true: all are.

@@ -21,9 +21,10 @@
 #include "store/cleaner.h"
 #include "store/store_stream.h"
 #include "store/store_writer.h"
+#include "store/subjects/upgrade.h"
 
 #define GIVE_BACK_PER_FLUSH 16384 /* blocks of deleted streams: 1-2 ms of the loop */
-#define THAW_PAGES 8192           /* in one turn of the loop: about a millisecond */
+#define THAW_PAGES 1024           /* in one turn of the loop: about a millisecond */
 #define RUNS_MAX 16               /* of files to delete at a time: an unlink of 32 MiB takes 7 ms */
 
 struct flush {
@@ -46,15 +47,9 @@ struct flush {
 static void add_pages(struct flush *f)
 {
     struct store *s = f->store;
-    const struct kv_ops *ops = s->kv->ops;
     LIST_FOREACH (n, &s->pages.frozen) {
         const struct page *p = CONTAINER_OF(n, struct page, node);
-        struct key key = p->class->key(p);
-        if (p->class->empty(p)) {
-            ops->batch_del(f->batch, KV_STATE, key_text(&key));
-        } else {
-            ops->batch_put(f->batch, KV_STATE, key_text(&key), p->class->encode(p, &f->scratch));
-        }
+        p->class->write(p, s->kv, f->batch, &f->scratch);
     }
 }
 
@@ -127,6 +122,7 @@ static void job_done(struct env_job *job)
     flush_free(f);
     store_trim(s);
     cleaner_kick(s);
+    upgrade_continue(s);
     if (done != NULL) done(ctx, at);
 }
 
@@ -144,19 +140,29 @@ static void del_all(struct store *s, struct flush *f, char kind, struct key_stre
     s->kv->ops->batch_del_range(f->batch, KV_STATE, key_text(&from), key_text(&to));
 }
 
+static void del_subjects(struct store *s, struct flush *f, struct key_stream id)
+{
+    del_all(s, f, 'S', id);
+    if (s->upgraded) del_all(s, f, 'R', id);
+}
+
 static void put_stream(struct store *s, struct flush *f, struct store_stream *ss)
 {
     store_cursor_close(&ss->own); /* thousands of streams would keep as many blocks in memory */
-    if (ss->wiped) del_all(s, f, 'S', ss->id);
-    ss->wiped = false;
+    if (ss->subjects.wiped) del_subjects(s, f, ss->id);
+    ss->subjects.wiped = false;
     struct values_stream row = {.first = ss->first,
                                 .last = ss->last,
                                 .msgs = ss->msgs,
                                 .bytes = ss->bytes,
                                 .subjects = ss->subjects.count,
-                                .buckets = ss->subjects.buckets,
+                                .buckets = ss->subjects.buckets.count,
                                 .history = ss->history,
-                                .last_ns = ss->last_ns};
+                                .last_ns = ss->last_ns,
+                                .indexed = s->upgraded,
+                                .buckets_moved = ss->subjects.buckets.moved,
+                                .subjects_indexed = ss->subjects.index.count,
+                                .unsummarized = ss->unsummarized};
     f->scratch.bytes = 0;
     values_stream_encode(&f->scratch, &row);
     put_row(s, f, keys_stream('T', ss->id), &f->scratch);
@@ -171,14 +177,14 @@ static void put_deleted(struct store *s, struct flush *f)
         struct key counters = keys_stream('T', ss->id), mark = keys_stream('Z', ss->id);
         s->kv->ops->batch_del(f->batch, KV_STATE, key_text(&counters));
         s->kv->ops->batch_put(f->batch, KV_STATE, key_text(&mark), TEXT("\x01"));
-        del_all(s, f, 'S', ss->id);
+        del_subjects(s, f, ss->id);
     }
     LIST_FOREACH (n, &s->gone) {
         const struct store_stream *ss = CONTAINER_OF(n, struct store_stream, node);
         struct key counters = keys_stream('T', ss->id), mark = keys_stream('Z', ss->id);
         s->kv->ops->batch_del(f->batch, KV_STATE, key_text(&counters));
         s->kv->ops->batch_del(f->batch, KV_STATE, key_text(&mark));
-        del_all(s, f, 'S', ss->id);
+        del_subjects(s, f, ss->id);
         del_all(s, f, 'B', ss->id);
     }
     list_splice(&s->buried, &s->gone);

@@ -1,4 +1,4 @@
-/* store.c - the face: opening at the durable index, appending, memory back to its limits. Start
+/* store.c - the entry points: opening at the durable index, appending, memory back to its limits. Start
  * reading here, then store_types.h; the story of a flush is in state_flush.c. */
 #include "store/store.h"
 
@@ -16,6 +16,7 @@
 #include "store/store_read.h"
 #include "store/store_stream.h"
 #include "store/store_writer.h"
+#include "store/subjects/upgrade.h"
 
 #define FLUSH_BYTES_DEFAULT MIB(128)
 #define BUDGET_BYTES_MIN KIB(64)
@@ -42,6 +43,7 @@ static void set_limits(struct store *s, const struct store_options *o)
     if (o->flush_bytes != 0 && segment > o->flush_bytes) segment = o->flush_bytes;
     if (segment < SEGMENT_BYTES_MIN) segment = SEGMENT_BYTES_MIN;
     s->flush_bytes = o->flush_bytes == 0 ? FLUSH_BYTES_DEFAULT : o->flush_bytes;
+    s->budget_bytes = budget;
     s->segment_bytes = segment;
     s->queue_bytes_max = tail < MIB(1) ? MIB(2) : 2 * tail;
     /* A quarter is RocksDB's cache, the caller's; three segments are memtables. */
@@ -123,6 +125,8 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     list_init(&s->gone);
     list_init(&s->buried);
     list_init(&s->writing);
+    list_init(&s->old_streams);
+    page_fetch_init(s);
     damage_init(&s->damages);
     set_limits(s, o);
     s->worker = s->env->ops->worker_new(s->env, "store");
@@ -133,7 +137,10 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     s->applied_when = env_mono(s->env);
     int rc = load(s);
     if (rc != 0) {
-        LOG_CODE(ERR, LOG_CORRUPT, "the store can't be opened: %s", err_text(rc));
+        LOG_CODE(ERR, LOG_STORE_CORRUPT,
+                 "Cannot open the store: %s. Check the disk; a cluster member fetches a checkpoint "
+                 "from a peer, and a single node needs a backup or `gannet salvage`",
+                 err_text(rc));
         store_close(s);
         return rc;
     }
@@ -153,6 +160,8 @@ void store_close(struct store *s)
     if (s == NULL) return;
     s->env->ops->worker_free(s->worker);
     block_fetch_close(s);
+    page_fetch_close(s);
+    upgrade_abandon(s);
     cleaner_abandon(s);
     checkpoint_abandon(s);
     scrub_abandon(s);
@@ -219,7 +228,7 @@ bool store_flush_due(const struct store *s)
 {
     if (s->flush != NULL) return false;
     if (s->log_at - s->flushed_at >= s->flush_bytes) return true;
-    if (s->pages.dirty_bytes > s->pages.bytes_max / 2) return true;
+    if (pages_flush_due(&s->pages)) return true;
     return is_dirty(s) && env_mono(s->env).ns - s->applied_when.ns >= IDLE_NS;
 }
 
@@ -244,12 +253,13 @@ bool store_busy(const struct store *s)
 
 bool store_reading(const struct store *s)
 {
-    return block_fetch_behind(s);
+    return s->fetches.awaited != 0 || block_fetch_behind(s);
 }
 
 void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes)
 {
     s->at = at;
+    s->fetches.rounds = 0;
     s->log_at += entry_bytes;
     s->applied_when = env_mono(s->env);
     store_stream_give_back(s, GIVE_BACK_PER_ENTRY);
@@ -294,7 +304,7 @@ stream_seq store_append(struct store_stream *ss, const struct store_msg *m, stru
 {
     struct store *s = ss->store;
     uint64_t hash = subjects_hash(ss, m->subject);
-    subjects_prefetch(ss, hash); /* the row is touched last */
+    s->fetches.rounds = 0;
     struct tail_block *b = open_block(ss, m);
     uint64_t bytes = store_msg_bytes(m);
     stream_seq seq = ss->last + 1;
@@ -333,14 +343,7 @@ void store_skip_to(struct store_stream *ss, stream_seq last)
 
 void store_prefetch(struct store_stream *const *streams, const struct text *subjects, size_t count)
 {
-    uint64_t hashes[STORE_PREFETCH_MAX];
-    CHECK(count <= STORE_PREFETCH_MAX);
-    for (size_t i = 0; i < count; i++)
-        hashes[i] = subjects_hash(streams[i], subjects[i]);
-    for (enum subjects_pass pass = SUBJECTS_DIRECTORY; pass <= SUBJECTS_ROW; pass++) {
-        for (size_t i = 0; i < count; i++)
-            subjects_ahead(streams[i], hashes[i], pass);
-    }
+    subject_index_prefetch(streams, subjects, count);
 }
 
 void store_on_loaded(struct store *s, void (*loaded)(void *ctx, uint64_t block), void *ctx)
@@ -361,7 +364,18 @@ int store_get(struct store_stream *ss,
               struct store_msg *out)
 {
     pages_trim(&ss->store->pages);
-    return store_read_get(ss, seq, c, out);
+    return store_read_result(c, store_read_get(ss, seq, c, out));
+}
+
+int store_peek(struct store_stream *ss,
+               stream_seq seq,
+               struct store_cursor *c,
+               struct store_head *out)
+{
+    struct place p;
+    pages_trim(&ss->store->pages);
+    int rc = store_read_find(ss, seq, c, &p);
+    return store_read_result(c, rc != 0 ? rc : store_read_head(ss, &p, seq, c, out));
 }
 
 int store_next(struct store_stream *ss,
@@ -372,18 +386,8 @@ int store_next(struct store_stream *ss,
                struct store_cursor *c,
                struct store_msg *out)
 {
-    pages_trim(&ss->store->pages);
-    return store_read_next(ss, from, filters, count, scan_max, c, out);
-}
-
-int store_last(struct store_stream *ss,
-               struct text filter,
-               stream_seq upto,
-               struct store_cursor *c,
-               struct store_msg *out)
-{
-    pages_trim(&ss->store->pages);
-    return store_read_last(ss, filter, upto, c, out);
+    struct filter_set set = filter_set_of(filters, count);
+    return store_next_of(ss, from, &set, scan_max, c, out);
 }
 
 int store_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
@@ -398,14 +402,25 @@ uint64_t store_deleted(struct store_stream *ss, void (*each)(void *ctx, stream_s
     return store_count_deleted(ss, each, ctx);
 }
 
+void store_charge(struct store *s, int64_t bytes)
+{
+    s->pages.charged += (uint64_t)bytes;
+}
+
+struct store_work store_work(const struct store *s)
+{
+    return s->work;
+}
+
 struct store_stats store_stats(const struct store *s)
 {
     struct kv_figures kv = {0};
     s->kv->ops->figures(s->kv, &kv);
     uint64_t tail =
         s->tail.open_bytes + s->tail.queue_bytes + s->writing_bytes + s->tail.written_bytes;
-    return (struct store_stats){.memory_bytes =
-                                    kv.memory_bytes + tail + s->pages.bytes + s->blocks.bytes,
+    return (struct store_stats){.budget_bytes = s->budget_bytes,
+                                .memory_bytes = kv.memory_bytes + tail + s->pages.bytes +
+                                                s->blocks.bytes + s->pages.charged,
                                 .disk_bytes = kv.disk_bytes,
                                 .live_bytes = s->segments.live_bytes,
                                 .tail_bytes = tail,

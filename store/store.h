@@ -5,8 +5,8 @@
  * stream's file: append, remove, look up by sequence or subject, count. It knows nothing of limits,
  * consumers or time: store/state/ does. Outcomes never depend on what is resident or where it lies.
  *
- * Thread: loop. Reads of what isn't in memory block for one RocksDB get (OS cache: about 10 us); reads on
- * the pool and the wait before apply (store.md 4, rule 8) come behind this same interface. */
+ * Thread: loop. A call that needs data from disk blocks for it, unless its cursor is patient. Apply
+ * asks store_ready_* first and waits (store.md 4, rule 8). */
 #pragma once
 
 #include <stdbool.h>
@@ -15,10 +15,12 @@
 #include "store/base/env.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
+#include "store/filter_set.h"
 #include "store/kv.h"
 
 struct store;
 struct store_stream;
+struct store_walk;
 
 struct store_options {
     struct env *env;
@@ -44,6 +46,10 @@ struct store_row_visitor {
 /* E_CORRUPT, E_IO, E_VERSION: with a line in the log that names the place. */
 NODISCARD int store_open(const struct store_options *o, struct store **out, struct store_at *at);
 void store_close(struct store *s); /* no flush: a crash and a close are the same to the format */
+#define STORE_LEVEL_INDEXED 4
+/* Allows the formats of feature level 4, and converts older streams in the background. Call it when
+ * the state's level reaches STORE_LEVEL_INDEXED, at start-up too: older versions can't open the store afterwards. */
+void store_upgrade(struct store *s);
 
 /* ---- rows of state, by key prefix in key order; only during start-up ---- */
 NODISCARD int store_rows(struct store *s, struct text prefix, struct store_row_visitor v);
@@ -66,9 +72,11 @@ bool store_flush_useful(const struct store *s);
 /* About how many bytes the next flush writes. */
 uint64_t store_unwritten(const struct store *s);
 bool store_busy(const struct store *s); /* memory budget is full: hold publishers back */
-/* Blocks that removals will need are still being read: an entry that is applied now may hold the
- * loop up for the disk. store_options.ready follows. */
+/* Returns true while reads are under way that apply should wait for: those of store_ready_*, and of
+ * blocks that removals will need. store_options.ready follows. */
 bool store_reading(const struct store *s);
+/* Counts memory of others against the budget, or with a negative number releases it. */
+void store_charge(struct store *s, int64_t bytes);
 /* Told after each applied entry, for store_flush_due. */
 void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes);
 
@@ -78,6 +86,12 @@ struct store_msg {
     int64_t time_ns;
     struct text subject, header, body; /* borrowed; from a read: valid until the cursor moves or the next
                                           call that changes the stream */
+};
+/* A message without its payload. Large messages have this in the block map. */
+struct store_head {
+    stream_seq seq;
+    struct text subject; /* Borrowed, as in store_msg. */
+    uint32_t bytes;      /* As store_msg_bytes. */
 };
 struct store_counts {
     uint64_t msgs, bytes; /* bytes: JetStream's accounting, 22 + subject + (header ? 4 + header : 0) + body + 8 */
@@ -95,7 +109,7 @@ struct store_subject {
 struct store_cursor {
     void *block;
     struct store_stream *of;
-    /* Set by its owner: where a block would have to be read from disk, the call says E_BUSY instead,
+    /* Set by its owner: where a block or page would have to be read from disk, the call says E_BUSY instead,
      * and threads read it and some that follow. To be tried again when `waits` is loaded
      * (store_on_loaded), or anything when that is 0. Never in apply, which can't wait. After some
      * tries in vain (the cache is small) it is read at once. */
@@ -119,8 +133,21 @@ void store_stream_delete(struct store_stream *ss);
 uint64_t store_subject_count(const struct store_stream *ss);
 /* May read the first message, for its time. */
 struct store_counts store_stream_counts(const struct store_stream *ss);
-/* Of those, without reading anything. */
+/* These two read nothing; first_ns is 0. */
+struct store_counts store_stream_totals(const struct store_stream *ss);
 uint64_t store_stream_bytes(const struct store_stream *ss);
+
+/* Each returns true if the operation will read nothing from disk. Otherwise it starts the reads:
+ * store_reading is true until they finish, and the caller then asks again. Asking for many commands
+ * before waiting lets their reads overlap. They change no outcome. After 16 waits without a change
+ * of the store they return true, so that a tiny budget or a failing disk can't stop apply. */
+/* store_append, and the removal that max_msgs_per_subject causes. */
+bool store_ready_publish(struct store_stream *ss, struct text subject);
+/* store_peek and store_remove of the first message at or after seq. */
+bool store_ready_remove(struct store_stream *ss, stream_seq seq);
+bool store_ready_get(struct store_stream *ss, stream_seq seq);
+/* store_last_seq, and store_subject_get of a literal filter. */
+bool store_ready_last(struct store_stream *ss, struct text filter);
 
 /* Brings what the next appends of these subjects will touch into the processor's cache, in passes over
  * all of them, so that their misses overlap. Changes nothing, reads nothing from disk. */
@@ -133,7 +160,8 @@ void store_skip_to(struct store_stream *ss, stream_seq last);
 /* E_NOTFOUND when seq holds no message. Nothing is read when the stream's last look-up or append was of its subject and
  * the row knows its size. A message that can't be read any more ends the node: replicas would differ. */
 NODISCARD int store_remove(struct store_stream *ss, stream_seq seq);
-/* Removes all below seq; as fast as whole blocks allow. Calls removed() per message only when it is not NULL. */
+/* Removes all below seq; as fast as whole blocks allow. Unless removed() is NULL, calls it with the
+ * sequence and subject of each message. */
 uint64_t store_remove_below(struct store_stream *ss, stream_seq seq,
                             void (*removed)(void *ctx, const struct store_msg *m), void *ctx);
 
@@ -148,11 +176,19 @@ void store_cursor_close(struct store_cursor *c);
 bool store_has(struct store_stream *ss, stream_seq seq);
 /* E_NOTFOUND: no message there. E_CORRUPT: damaged; the caller must not answer as if it were absent. */
 NODISCARD int store_get(struct store_stream *ss, stream_seq seq, struct store_cursor *c, struct store_msg *out);
+NODISCARD int store_peek(struct store_stream *ss, stream_seq seq, struct store_cursor *c, struct store_head *out);
 /* The first message at or after `from` that matches one of the filters (count 0: any). Blocks whose
- * dictionary can't match are passed over. On 0, *from is the sequence behind it. Stops with E_AGAIN after examining
+ * summary can't match are skipped. On 0, *from is the sequence behind it. Stops with E_AGAIN after examining
  * scan_max messages, *from then says where to go on; E_NOTFOUND at the end. */
 NODISCARD int store_next(struct store_stream *ss, stream_seq *from, const struct text *filters, size_t count,
                          uint32_t scan_max, struct store_cursor *c, struct store_msg *out);
+/* As store_next, for prepared filters. */
+NODISCARD int store_next_of(struct store_stream *ss, stream_seq *from, const struct filter_set *filters,
+                            uint32_t scan_max, struct store_cursor *c, struct store_msg *out);
+NODISCARD int store_next_head(struct store_stream *ss, stream_seq *from, const struct filter_set *filters,
+                              uint32_t scan_max, struct store_cursor *c, struct store_head *out);
+/* Finds the newest message that matches the filter. Errors: E_NOTFOUND, E_CORRUPT. */
+NODISCARD int store_last_seq(struct store_stream *ss, struct text filter, stream_seq *out);
 /* The newest message at or before `upto` (0: no bound) whose subject matches the filter. */
 NODISCARD int store_last(struct store_stream *ss, struct text filter, stream_seq upto, struct store_cursor *c,
                          struct store_msg *out);
@@ -162,15 +198,26 @@ NODISCARD int store_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
 NODISCARD int store_subject_get(struct store_stream *ss, struct text subject, struct store_subject *out);
 /* The oldest message of a literal subject, exact. E_NOTFOUND. */
 NODISCARD int store_subject_first(struct store_stream *ss, struct text subject, stream_seq *out);
-/* All subjects, part by part, about `pages` times 32 of them: the stream may change in between. Starts with *at 0;
- * false: that was all. Some come twice, in no order. */
-bool store_subjects(struct store_stream *ss, uint32_t *at, uint32_t pages,
-                    void (*each)(void *ctx, struct text subject, const struct store_subject *row), void *ctx);
-/* The same with the newest message at or before `upto` of each subject; what it had then is left out if newer ones
- * have come since and its row doesn't list it. */
-bool store_subjects_upto(struct store_stream *ss, stream_seq upto, uint32_t *at, uint32_t pages,
-                         void (*each)(void *ctx, struct text subject, stream_seq seq), void *ctx);
-/* Messages at or after `from` that match one of the filters (count 0: any; none is there twice). E_CORRUPT: a block that had to be read
+/* A position among the subjects that match one of the filters (count 0: all). Copies the filters. */
+struct store_walk *store_walk_new(const struct text *filters, size_t count);
+/* Makes the walk return E_BUSY instead of reading on the loop; store_on_loaded reports block 0. */
+void store_walk_patient(struct store_walk *walk);
+void store_walk_free(struct store_walk *walk);
+/* Visits the next `pages` pages, of up to 64 subjects each. The stream may change between calls.
+ * Returns 0 at the end, otherwise E_AGAIN or E_BUSY. */
+NODISCARD int store_subjects(struct store_stream *ss, struct store_walk *walk, uint32_t pages,
+                             void (*each)(void *ctx, struct text subject, const struct store_subject *row),
+                             void *ctx);
+/* The same, giving each subject's newest message at or before `upto`. A subject is left out if newer
+ * messages have arrived and its row doesn't list the older one. */
+NODISCARD int store_subjects_upto(struct store_stream *ss, struct store_walk *walk, stream_seq upto,
+                                  uint32_t pages, void (*each)(void *ctx, stream_seq seq), void *ctx);
+/* Returns true if a walk that starts now gives each subject once and, for a single filter, all subjects
+ * of one call sort after those of the calls before. Differs between replicas. */
+bool store_subjects_ordered(const struct store_stream *ss);
+/* Returns true if there is no filter, or a single one of the form "a.b.>" that matches every subject. */
+bool store_covers(struct store_stream *ss, const struct text *filters, size_t count);
+/* Messages at or after `from` that match one of the filters (count 0: any; they may overlap). E_CORRUPT: a block that had to be read
  * is damaged. */
 NODISCARD int store_count(struct store_stream *ss, stream_seq from, const struct text *filters, size_t count,
                           uint64_t *out);
@@ -191,9 +238,19 @@ uint64_t store_count_part(const struct store_stream *ss);
  * when they are more than a million. */
 uint64_t store_deleted(struct store_stream *ss, void (*each)(void *ctx, stream_seq seq), void *ctx);
 
+/* The loop's work since the store was opened. Tests compare differences. */
+struct store_work {
+    uint64_t rows;       /* Subject rows and messages examined. */
+    uint64_t pages;      /* Subject pages visited. */
+    uint64_t blocks;     /* Blocks that cursors entered. */
+    uint64_t bytes;      /* Their size. */
+    uint64_t loop_reads; /* Reads of RocksDB that blocked the loop. */
+};
+struct store_work store_work(const struct store *s);
+
 /* Figures for monitoring. */
 struct store_stats {
-    uint64_t memory_bytes, disk_bytes, live_bytes, tail_bytes, page_bytes;
+    uint64_t budget_bytes, memory_bytes, disk_bytes, live_bytes, tail_bytes, page_bytes;
     uint64_t flushes, blocks_written, blocks_cleaned;
 };
 struct store_stats store_stats(const struct store *s);

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "store/base/err.h"
-#include "store/base/subject_match.h"
-#include "store/store_read.h"
+#include "store/subjects/store_scan.h"
+#include "store/subjects/subject_walk.h"
 
 #define DELETED_MAX                                                                                \
     1000000 /* listed at most: a gap costs its maker nothing, whatever its width                   \
@@ -12,6 +12,12 @@
 
 #define PART_BYTES MIB(4) /* in one turn: 5 to 10 ms when the system has them in its cache */
 #define PART_SPAN 65536
+#define FEW_SUBJECTS 4096 /* Up to here, visiting all rows is as fast as any shortcut. */
+/* A count that would visit more rows is done in parts instead, by reading the messages, provided
+ * that the stream has no more bytes per subject than this. Both numbers decide replicated state. */
+#define WALK_ROWS_MAX 65536
+#define WALK_BYTES_PER_SUBJECT 1024
+#define WALK_PAGES 64
 
 /* Live messages of the place in [from, to]. */
 static uint64_t
@@ -56,8 +62,6 @@ static uint64_t count_all(struct store_stream *ss, stream_seq from)
 /* What the rows alone say. */
 struct tally {
     const struct store_stream *ss;
-    const struct text *filters; /* with wildcards, sorted */
-    size_t count;
     stream_seq from;
     stream_seq last; /* that matches */
     uint64_t sure;   /* at or after from */
@@ -66,15 +70,16 @@ struct tally {
     bool unsure;     /* and doesn't list them: replicas may differ in this */
 };
 
-static void tally_add(struct tally *t, const struct subject_row *row)
+static void tally_add(void *ctx, const struct subject_row *row)
 {
+    struct tally *t = ctx;
     stream_seq first = row->first < t->ss->first ? t->ss->first : row->first;
-    t->total += subject_row_count(row);
+    t->total += row->count;
     if (row->last < t->from) return;
     if (row->last > t->last) t->last = row->last;
-    if (subject_row_count(row) > 1) t->spread = true;
+    if (row->count > 1) t->spread = true;
     if (first >= t->from) {
-        t->sure += subject_row_count(row);
+        t->sure += row->count;
     } else if (subject_row_whole(row)) {
         const struct subject_item *items = subject_row_items(row);
         for (uint32_t i = 0; i < row->listed; i++)
@@ -85,36 +90,19 @@ static void tally_add(struct tally *t, const struct subject_row *row)
     }
 }
 
-static bool tally_wants(const struct tally *t, struct text subject)
+/* Adds up the matching rows. Returns false if the filters' ranges have more than `most` subjects. */
+static bool tally_up(struct store_stream *ss,
+                     struct tally *t,
+                     const struct text *filters,
+                     size_t count,
+                     uint64_t most)
 {
-    return subject_match_any(t->filters, t->count, subject);
-}
-
-static void tally_row(void *ctx, const struct subject_row *row)
-{
-    struct tally *t = ctx;
-    if (tally_wants(t, subject_row_text(row))) tally_add(t, row);
-}
-
-/* Literal filters lead to their rows: there may be thousands, and as many subjects for each. Only
- * those with wildcards are compared with all. */
-static void
-tally_up(struct store_stream *ss, struct tally *t, const struct text *filters, size_t count)
-{
-    struct text *wild = check_alloc((count + 1) * sizeof *wild);
-    t->filters = wild;
-    for (size_t i = 0; i < count; i++)
-        if (!subject_is_literal(filters[i])) wild[t->count++] = filters[i];
-    subject_sort(wild, t->count);
-    for (size_t i = 0; i < count; i++) {
-        if (!subject_is_literal(filters[i]) || tally_wants(t, filters[i])) continue;
-        const struct subject_row *row =
-            subjects_find(ss, subjects_hash(ss, filters[i]), filters[i]);
-        if (row != NULL) tally_add(t, row);
-        pages_trim(&ss->store->pages);
-    }
-    if (t->count != 0) subjects_each(ss, tally_row, t);
-    free(wild);
+    struct store_walk *walk = store_walk_new(filters, count);
+    while (walk->seen <= most && subject_walk_on(walk, ss, WALK_PAGES, tally_add, t) == E_AGAIN)
+        continue;
+    bool whole = walk->seen <= most;
+    store_walk_free(walk);
+    return whole;
 }
 
 /* What to read when rows don't say enough: all that matches below from, or all above. */
@@ -137,13 +125,17 @@ int store_count_span(struct store_stream *ss,
                      uint64_t *out)
 {
     struct store_cursor c = {0};
-    struct store_msg m;
+    struct filter_set set;
+    struct store_head head;
     int rc = 0;
     *out = 0;
+    filter_set_init(&set, filters, count);
     while (span.from < span.to && (rc == 0 || rc == E_AGAIN)) {
-        rc = store_read_forward(ss, &span.from, span.to - 1, filters, count, UINT32_MAX, &c, &m);
+        struct scan s = scan_of(ss, set, &c, UINT32_MAX);
+        rc = scan_forward(&s, &span.from, span.to - 1, &head);
         if (rc == 0) ++*out;
     }
+    filter_set_free(&set);
     store_cursor_close(&c);
     return rc == E_NOTFOUND || rc == E_AGAIN ? 0 : rc;
 }
@@ -162,8 +154,14 @@ int store_count_some(struct store_stream *ss,
     if (from < ss->first) from = ss->first;
     if (ss->msgs == 0 || from > ss->last) return 0;
     struct tally t = {.ss = ss, .from = from};
-    if (count != 0) tally_up(ss, &t, filters, count);
-    if (count == 0 || t.total == ss->msgs) { /* all match: there is nothing to look at */
+    bool all = count == 0 || (ss->subjects.count > FEW_SUBJECTS && store_covers(ss, filters, count));
+    bool in_parts = ss->store->upgraded && most != UINT64_MAX &&
+                    ss->bytes / ss->subjects.count <= WALK_BYTES_PER_SUBJECT;
+    if (!all && !tally_up(ss, &t, filters, count, in_parts ? WALK_ROWS_MAX : UINT64_MAX)) {
+        *rest = (struct store_span){from, ss->last + 1};
+        return 0;
+    }
+    if (all || t.total == ss->msgs) { /* all match: there is nothing to look at */
         *out = count_all(ss, from);
         return 0;
     }

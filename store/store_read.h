@@ -27,43 +27,42 @@ NODISCARD int store_read_msg(struct store_stream *ss,
                              stream_seq seq,
                              struct store_cursor *c,
                              struct store_msg *out);
+/* The same without the payload, which is read only if the block's summary doesn't list the message. */
+NODISCARD int store_read_head(struct store_stream *ss,
+                              const struct place *p,
+                              stream_seq seq,
+                              struct store_cursor *c,
+                              struct store_head *out);
+/* Returns true if the cursor holds the entry's block. */
+bool store_read_holds(const struct store_cursor *c, const struct leaf_entry *e);
+/* Returns the place's block if the cursor holds it, otherwise NULL. */
+const struct block_view *store_read_view(const struct store_cursor *c, const struct place *p);
 /* The first live sequence at or after seq; last + 1: none. */
 stream_seq store_read_next_live(struct store_stream *ss, stream_seq seq);
 
 bool store_read_has(struct store_stream *ss, stream_seq seq);
-/* As store_get, store_next, store_last, store_seq_at. */
+/* Finds the place of a live message. Errors: E_NOTFOUND, E_BUSY. */
+NODISCARD int
+store_read_find(struct store_stream *ss, stream_seq seq, struct store_cursor *c, struct place *out);
+/* As store_get and store_seq_at. */
 NODISCARD int store_read_get(struct store_stream *ss,
                              stream_seq seq,
                              struct store_cursor *c,
                              struct store_msg *out);
-NODISCARD int store_read_next(struct store_stream *ss,
-                              stream_seq *from,
-                              const struct text *filters,
-                              size_t count,
-                              uint32_t scan_max,
-                              struct store_cursor *c,
-                              struct store_msg *out);
-NODISCARD int store_read_last(struct store_stream *ss,
-                              struct text filter,
-                              stream_seq upto,
-                              struct store_cursor *c,
-                              struct store_msg *out);
 NODISCARD int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out);
-/* The newest message of the filter in [from, upto]; E_NOTFOUND. Scans back, whatever the rows say.
- */
-NODISCARD int store_read_back(struct store_stream *ss,
-                              struct text filter,
-                              stream_seq from,
-                              stream_seq upto,
-                              struct store_cursor *c,
-                              struct store_msg *out);
-/* The oldest in [from, upto], by scanning. E_AGAIN after *scan_max messages: *from says where to go
- * on. */
-NODISCARD int store_read_forward(struct store_stream *ss,
-                                 stream_seq *from,
-                                 stream_seq upto,
-                                 const struct text *filters,
-                                 size_t count,
-                                 uint32_t scan_max,
-                                 struct store_cursor *c,
-                                 struct store_msg *out);
+
+/* ---- patient cursors ---- */
+
+#define STORE_READ_TRIES 6 /* A row, a leaf and a block, each twice. Then the loop reads. */
+
+static inline bool store_read_may_wait(const struct store_cursor *c)
+{
+    return c->patient && c->tries < STORE_READ_TRIES;
+}
+/* Notes that the cursor waits for a page, and returns E_BUSY. */
+int store_read_busy(struct store_cursor *c);
+/* Returns true if the cursor must wait for a leaf before store_read_place (forward) or
+ * store_read_place_before. */
+bool store_read_waits(struct store_stream *ss, struct store_cursor *c, stream_seq seq, bool forward);
+/* Passes on the result of a public call. Any result but E_BUSY ends the cursor's series of waits. */
+int store_read_result(struct store_cursor *c, int rc);

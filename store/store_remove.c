@@ -4,7 +4,7 @@
  * store.md 5. */
 #include "store/base/err.h"
 #include "store/base/err_exit.h"
-#include "store/store_read.h"
+#include "store/subjects/store_scan.h"
 #include "store/store_stream.h"
 
 /* What must be known of a message that goes. */
@@ -16,19 +16,18 @@ struct victim {
 
 static _Noreturn void damaged(const struct store_stream *ss, stream_seq seq, int rc)
 {
-    FATAL(err_exit(rc), "sequence %llu of stream %u is to be removed but can't be read: %s",
+    FATAL(err_exit(rc), "sequence %llu of stream %u must be removed but cannot be read: %s",
           (unsigned long long)seq, ss->id.stream, err_text(rc));
 }
 
 static void
 read_victim(struct store_stream *ss, const struct place *p, stream_seq seq, struct victim *out)
 {
-    struct store_msg m;
-    int rc = store_read_msg(ss, p, seq, &ss->own, &m);
+    struct store_head head;
+    int rc = store_read_head(ss, p, seq, &ss->own, &head);
     if (rc != 0) damaged(ss, seq, rc);
-    *out = (struct victim){.subject = m.subject,
-                           .hash = subjects_hash(ss, m.subject),
-                           .bytes = (uint32_t)store_msg_bytes(&m)};
+    *out = (struct victim){
+        .subject = head.subject, .hash = subjects_hash(ss, head.subject), .bytes = head.bytes};
 }
 
 static void open_kill(struct store_stream *ss, stream_seq seq, uint32_t bytes)
@@ -46,13 +45,20 @@ static void find_last(struct store_stream *ss, const struct victim *v, stream_se
 {
     const struct subject_row *row = subjects_find(ss, v->hash, v->subject);
     CHECK(row != NULL);
-    bool known = subject_row_count(row) == 1 && (row->flags & SUBJECT_FIRST_EXACT) != 0;
+    bool known = row->count == 1 && (row->flags & SUBJECT_FIRST_EXACT) != 0;
     stream_seq from = row->first, upto = known ? row->first : before;
     struct store_cursor c = {0};
-    struct store_msg m;
-    int rc = store_read_back(ss, v->subject, from, upto, &c, &m);
+    struct scan s = scan_of(ss, filter_set_of(&v->subject, 1), &c, UINT32_MAX);
+    struct store_head head;
+    int rc = scan_back(&s, from, &upto, &head);
+    /* A stored subject may contain a wildcard token, and then matches other subjects too. Before
+     * level 4 those count, as they do on older replicas. */
+    while (rc == 0 && ss->store->upgraded && !text_equal(head.subject, v->subject)) {
+        upto = head.seq - 1;
+        rc = scan_back(&s, from, &upto, &head);
+    }
     if (rc != 0) damaged(ss, before, rc);
-    subjects_set_last(ss, v->hash, v->subject, m.seq, (uint32_t)store_msg_bytes(&m));
+    subjects_set_last(ss, v->hash, v->subject, head.seq, head.bytes);
     store_cursor_close(&c);
 }
 
@@ -72,6 +78,7 @@ int store_remove(struct store_stream *ss, stream_seq seq)
     if (seq < ss->first || seq > ss->last) return E_NOTFOUND;
     if (!store_read_place(ss, seq, &p) || seq < p.first) return E_NOTFOUND;
     if (store_read_live(ss, &p, seq) != seq) return E_NOTFOUND;
+    ss->store->fetches.rounds = 0;
     bool hinted = subjects_hinted(ss, seq, p.tail == NULL, &v.bytes);
     bool cold = !hinted && p.tail == NULL;
     if (hinted) {
@@ -112,16 +119,14 @@ struct front {
 static uint32_t front_message(const struct front *f, const struct place *p, stream_seq seq)
 {
     struct store_stream *ss = f->ss;
-    struct store_msg m;
-    int rc = store_read_msg(ss, p, seq, &ss->own, &m);
-    if (rc != 0) damaged(ss, seq, rc);
-    if (f->removed != NULL) f->removed(f->ctx, &m);
-    bool find = subjects_remove(ss, subjects_hash(ss, m.subject), m.subject, seq);
+    struct victim v;
+    read_victim(ss, p, seq, &v);
+    if (f->removed != NULL) f->removed(f->ctx, &(struct store_msg){.seq = seq, .subject = v.subject});
+    bool find = subjects_remove(ss, v.hash, v.subject, seq);
     CHECK(!find); /* all older ones of its subject went before */
-    uint32_t bytes = (uint32_t)store_msg_bytes(&m);
     ss->msgs--;
-    ss->bytes -= bytes;
-    return bytes;
+    ss->bytes -= v.bytes;
+    return v.bytes;
 }
 
 static void front_open(const struct front *f, const struct place *p)
@@ -198,6 +203,7 @@ uint64_t store_remove_below(struct store_stream *ss,
     if (seq <= ss->first || before == 0) return 0;
     struct front f = {.ss = ss, .below = seq, .removed = removed, .ctx = ctx};
     bool cold = false;
+    ss->store->fetches.rounds = 0;
     if (seq > ss->last && removed == NULL) {
         clear(ss);
     } else {

@@ -6,6 +6,8 @@
 #include "store/base/err.h"
 #include "store/store_read.h"
 #include "store/store_writer.h"
+#include "store/subjects/summary.h"
+#include "store/subjects/upgrade.h"
 
 static struct store_stream *make(struct store *s, uint32_t account, uint32_t stream)
 {
@@ -13,19 +15,14 @@ static struct store_stream *make(struct store *s, uint32_t account, uint32_t str
     ss->store = s;
     ss->id = (struct key_stream){.account = account, .stream = stream};
     ss->head = check_alloc(sizeof *ss->head);
-    subjects_init(&ss->subjects, 1, 0, false);
     return ss;
-}
-
-static uint64_t id_of(const struct store_stream *ss)
-{
-    return (uint64_t)ss->id.account << 32 | ss->id.stream;
 }
 
 static void enlist(struct store_stream *ss)
 {
     list_push_back(&ss->store->streams, &ss->node);
-    map_put_u64(&ss->store->by_id, id_of(ss), ss);
+    map_put_u64(&ss->store->by_id, store_stream_number(ss->id), ss);
+    upgrade_add(ss);
 }
 
 struct store_stream *store_stream_new(struct store *s,
@@ -39,6 +36,8 @@ struct store_stream *store_stream_new(struct store *s,
     ss->first = first;
     ss->last = first - 1;
     ss->history = history;
+    ss->subjects.buckets.count = s->upgraded ? 0 : 1;
+    ss->unsummarized = s->upgraded ? 0 : first;
     enlist(ss);
     store_dirty(ss);
     return ss;
@@ -62,7 +61,12 @@ int store_stream_open(struct store *s, uint32_t account, uint32_t stream, struct
     ss->last_ns = row.last_ns;
     ss->history = row.history;
     ss->map.durable = true;
-    subjects_init(&ss->subjects, row.buckets, row.subjects, true);
+    ss->unsummarized = row.unsummarized;
+    ss->subjects = (struct subjects){.count = row.subjects,
+                                     .durable = true,
+                                     .buckets = {.count = row.buckets, .moved = row.buckets_moved},
+                                     .index = {.count = row.subjects_indexed}};
+    s->upgraded |= row.indexed;
     enlist(ss);
     *out = ss;
     return 0;
@@ -109,6 +113,8 @@ struct leaf_entry store_stream_entry(const struct tail_block *b)
                            .live = b->live,
                            .bytes = (uint32_t)b->live_bytes,
                            .live_bytes = (uint32_t)b->live_bytes};
+    const struct store *s = b->of->store;
+    if (s->upgraded) e.summary = summary_make(s->hash_seed, b->msgs, b->count);
     if (b->live == b->count) return e;
     e.bits = check_alloc(leaf_bit_words(e.span) * sizeof *e.bits);
     for (uint32_t i = 0; i < b->count; i++)
@@ -160,7 +166,8 @@ void store_stream_delete(struct store_stream *ss)
 {
     struct store *s = ss->store;
     list_remove(&ss->node);
-    map_take_u64(&s->by_id, id_of(ss));
+    map_take_u64(&s->by_id, store_stream_number(ss->id));
+    list_remove(&ss->old);
     list_remove(&ss->dirty);
     if (ss->open != NULL) open_discard(ss);
     store_cursor_close(&ss->own);
@@ -215,6 +222,7 @@ void store_stream_free(struct store_stream *ss)
 {
     list_remove(&ss->node);
     list_remove(&ss->dirty);
+    list_remove(&ss->old);
     store_cursor_close(&ss->own);
     block_map_close(ss);
     subjects_close(ss);
@@ -252,13 +260,19 @@ uint64_t store_stream_bytes(const struct store_stream *ss)
     return ss->bytes;
 }
 
-struct store_counts store_stream_counts(const struct store_stream *ss)
+struct store_counts store_stream_totals(const struct store_stream *ss)
 {
     return (struct store_counts){.msgs = ss->msgs,
                                  .bytes = ss->bytes,
                                  .first = ss->first,
                                  .last = ss->last,
-                                 .first_ns = ss->msgs == 0 ? 0 : first_time(ss),
                                  .last_ns = ss->last_ns,
                                  .subjects = ss->subjects.count};
+}
+
+struct store_counts store_stream_counts(const struct store_stream *ss)
+{
+    struct store_counts counts = store_stream_totals(ss);
+    if (ss->msgs != 0) counts.first_ns = first_time(ss);
+    return counts;
 }

@@ -6,10 +6,11 @@
 #include "store/block_fetch.h"
 #include "store/block_map.h"
 #include "store/damage.h"
+#include "store/page_fetch.h"
 #include "store/pages.h"
 #include "store/segments.h"
 #include "store/store.h"
-#include "store/subjects.h"
+#include "store/subjects/subjects.h"
 #include "store/tail.h"
 
 struct flush;
@@ -17,6 +18,7 @@ struct checkpoint;
 struct scrub;
 struct cleaner;
 struct store_writer;
+struct upgrade_step;
 
 struct store {
     struct env *env;
@@ -36,6 +38,7 @@ struct store {
     struct segments segments;
     struct block_cache blocks;
     struct block_fetches fetches;
+    struct page_fetches page_fetches;
     struct damages damages; /* blocks that can't be read */
     struct list streams;
     struct map by_id;          /* the same, by account << 32 | stream */
@@ -52,17 +55,22 @@ struct store {
     struct checkpoint *checkpoint; /* NULL: none in progress */
     struct scrub *scrub;           /* NULL: never started */
     uint64_t flushes, blocks_written, blocks_cleaned;
+    uint64_t budget_bytes;
+    struct store_work work;
+    bool upgraded;                /* The formats of feature level 4 may be written. */
+    struct list old_streams;      /* Streams that upgrade.c may still have to convert. */
+    struct upgrade_step *upgrade; /* NULL: no step is running. */
 };
 
 struct store_stream {
     struct store *store;
     struct key_stream id;
-    struct list_node node, dirty;
+    struct list_node node, dirty, old;
     stream_seq first, last;
     uint64_t msgs, bytes;
     int64_t last_ns;
     uint32_t history;
-    bool wiped; /* its subject pages in KV_STATE are void: the next flush deletes them */
+    stream_seq unsummarized; /* Blocks from here on may lack a summary. 0: none does. */
     struct store_first *head; /* time of the first message, found when asked for */
     struct block_map map;
     struct subjects subjects;
@@ -85,4 +93,14 @@ void store_trim(struct store *s);
 static inline void store_dirty(struct store_stream *ss)
 {
     if (!list_linked(&ss->dirty)) list_push_back(&ss->store->dirty_streams, &ss->dirty);
+}
+
+static inline uint64_t store_stream_number(struct key_stream id)
+{
+    return (uint64_t)id.account << 32 | id.stream;
+}
+/* Returns NULL if the stream was deleted. */
+static inline struct store_stream *store_stream_by_id(const struct store *s, struct key_stream id)
+{
+    return map_get_u64(&s->by_id, store_stream_number(id));
 }

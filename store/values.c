@@ -74,7 +74,7 @@ int values_segments_decode(struct text value, struct values_segments *out)
 
 void values_stream_encode(struct writer *w, const struct values_stream *s)
 {
-    writer_u8(w, VALUES_FORMAT);
+    writer_u8(w, s->indexed ? VALUES_FORMAT_INDEXED : VALUES_FORMAT);
     writer_u64(w, s->first);
     writer_u64(w, s->last);
     writer_u64(w, s->msgs);
@@ -83,13 +83,19 @@ void values_stream_encode(struct writer *w, const struct values_stream *s)
     writer_u32(w, s->buckets);
     writer_u32(w, s->history);
     writer_i64(w, s->last_ns);
+    if (!s->indexed) return;
+    writer_u32(w, s->buckets_moved);
+    writer_u64(w, s->subjects_indexed);
+    writer_u64(w, s->unsummarized);
 }
 
 int values_stream_decode(struct text value, struct values_stream *out)
 {
     struct reader r;
     int rc = start(value, &r);
-    if (rc != 0) return rc;
+    *out = (struct values_stream){.unsummarized = 1};
+    out->indexed = rc == E_VERSION && value.at[0] == VALUES_FORMAT_INDEXED;
+    if (rc != 0 && !out->indexed) return rc;
     out->first = reader_u64(&r);
     out->last = reader_u64(&r);
     out->msgs = reader_u64(&r);
@@ -98,9 +104,17 @@ int values_stream_decode(struct text value, struct values_stream *out)
     out->buckets = reader_u32(&r);
     out->history = reader_u32(&r);
     out->last_ns = reader_i64(&r);
+    if (out->indexed) {
+        out->buckets_moved = reader_u32(&r);
+        out->subjects_indexed = reader_u64(&r);
+        out->unsummarized = reader_u64(&r);
+    }
     rc = finish(&r);
     if (rc != 0) return rc;
-    if (out->first == 0 || out->first > out->last + 1 || out->buckets == 0) return E_CORRUPT;
+    if (out->first == 0 || out->first > out->last + 1) return E_CORRUPT;
+    if (out->buckets == 0 && (!out->indexed || out->subjects_indexed != out->subjects))
+        return E_CORRUPT;
+    if (out->buckets_moved != 0 && out->buckets_moved >= out->buckets) return E_CORRUPT;
     if (out->msgs > out->last + 1 - out->first || out->subjects > out->msgs) return E_CORRUPT;
     return 0;
 }

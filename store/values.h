@@ -1,6 +1,6 @@
 /* values.h - the bytes of the store's small rows: meta, segments, counters of a stream.
- * Little-endian, the first byte is the format. Leaves are encoded in leaf.c, subject pages are
- * their own bytes (subject_page.c), blocks are in block.c. Decoding is bounded: E_CORRUPT,
+ * Little-endian, the first byte is the format. Leaves are encoded in leaf.c, subject rows in
+ * subjects/, blocks in block.c. Decoding is bounded: E_CORRUPT,
  * E_VERSION. */
 #pragma once
 
@@ -11,6 +11,7 @@
 #include "store/base/writer.h"
 
 #define VALUES_FORMAT 1
+#define VALUES_FORMAT_INDEXED 2 /* Stream rows and leaves from feature level 4 on. */
 #define VALUES_SEGMENTS 128 /* segments of one row */
 
 /* M: what all the other rows are as of. */
@@ -37,6 +38,11 @@ struct values_stream {
     uint64_t msgs, bytes, subjects;
     uint32_t buckets, history;
     int64_t last_ns;
+    /* Only VALUES_FORMAT_INDEXED has the members below, and may have 0 buckets. */
+    bool indexed;
+    uint32_t buckets_moved;
+    uint64_t subjects_indexed;
+    stream_seq unsummarized;
 };
 
 void values_meta_encode(struct writer *w, const struct values_meta *m);

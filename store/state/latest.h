@@ -13,7 +13,7 @@ struct latest;
 /* As of now. The filters (count 0: any) must stay until the list is taken. */
 struct latest *latest_new(struct store_stream *ss, const struct text *filters, size_t count);
 void latest_free(struct latest *l);
-/* The next part, of about 32 subjects a page. False: there is nothing left to do. */
+/* The next part, of up to 64 subjects a page. False: there is nothing left to do. */
 bool latest_on(struct latest *l, uint32_t pages);
 /* A message of the stream is gone; those before its first needn't be told. */
 void latest_removed(struct latest *l, stream_seq seq);

@@ -8,32 +8,11 @@
 
 #include "store/block.h"
 #include "store/block_map.h"
-#include "store/subjects.h"
+#include "store/subjects/subjects.h"
+#include "store/subjects/summary.h"
 #include "store/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t bytes);
-
-/* The owners' tables, which the decoders themselves don't need. */
-void block_map_install(struct store_stream *ss, struct leaf *from, struct leaf *to)
-{
-    (void)ss;
-    (void)from;
-    (void)to;
-}
-void block_map_settled(struct store_stream *ss)
-{
-    (void)ss;
-}
-void subjects_install(struct store_stream *ss, uint32_t bucket, struct subject_page *p)
-{
-    (void)ss;
-    (void)bucket;
-    (void)p;
-}
-void subjects_settled(struct store_stream *ss)
-{
-    (void)ss;
-}
 
 static volatile uint64_t sink;
 
@@ -67,12 +46,20 @@ static void try_block(uint8_t *at, size_t bytes)
     block_view_free(&v);
 }
 
+static void try_summary(struct slice summary)
+{
+    struct summary_probe probe = {.count = 2, .keys = {0, UINT32_MAX}};
+    struct store_head head;
+    sink += summary_excludes(summary, &probe);
+    if (summary_head(summary, 1, &head)) touch(head.subject);
+}
+
 static void try_leaf(struct text value)
 {
     struct leaf *l;
     if (leaf_decode(NULL, (struct key_stream){0}, 0, value, &l) != 0) return;
     struct writer w = {.grows = true};
-    struct text again = l->page.class->encode(&l->page, &w);
+    struct text again = leaf_encode(l, &w);
     struct leaf *copy;
     CHECK_EQ(leaf_decode(NULL, (struct key_stream){0}, 0, again, &copy), 0);
     CHECK_EQ(copy->count, l->count);
@@ -80,16 +67,15 @@ static void try_leaf(struct text value)
         stream_seq first = l->entries[i].first;
         CHECK_EQ(leaf_entry_next(&l->entries[i], first), leaf_entry_next(&copy->entries[i], first));
         CHECK(leaf_find(l, first) == (int)i);
+        try_summary(l->entries[i].summary);
     }
     writer_free(&w);
     copy->page.class->free(&copy->page);
     l->page.class->free(&l->page);
 }
 
-static void try_subjects(struct text value)
+static void use_page(struct subject_page *p)
 {
-    struct subject_page *p;
-    if (subject_page_decode(NULL, (struct key_stream){0}, 0, value, &p) != 0) return;
     for (struct subject_row *r = subject_page_next(p, NULL); r != NULL;
          r = subject_page_next(p, r)) {
         touch(subject_row_text(r));
@@ -100,7 +86,16 @@ static void try_subjects(struct text value)
     while (p->rows > 0)
         subject_page_remove(p, subject_page_next(p, NULL));
     CHECK_EQ(p->used, 8);
-    subject_page_free(p);
+}
+
+/* Decodes the bytes as a hash bucket, and as one subject's row. */
+static void try_subjects(struct text value)
+{
+    struct subject_page *bucket = subject_page_new(NULL, NULL), *p = subject_page_new(NULL, NULL);
+    if (subject_buckets_decode(bucket, value) == 0) use_page(bucket);
+    if (subject_rows_decode(p, subject_page_add(p, 1, TEXT("a")), value) == 0) use_page(p);
+    subject_page_free(&bucket->page);
+    subject_page_free(&p->page);
 }
 
 static void try_rows(uint8_t kind, struct text value)

@@ -21,6 +21,7 @@ struct mem_kv {
     struct kv kv;
     struct table now[KV_FAMILIES], durable[KV_FAMILIES];
     uint64_t flushes, fuse, changes;
+    unsigned iterators; /* Open ones. They borrow the rows, so nothing may change meanwhile. */
     int (*save)(void *ctx, struct mem_kv *m, const char *dir);
     void *save_ctx;
 };
@@ -34,7 +35,8 @@ struct kv_batch {
     size_t count, max;
 };
 struct kv_iter {
-    struct table rows; /* a copy: a view as of then */
+    struct mem_kv *of;
+    struct table rows;
     size_t at;
     int rc; /* until the next seek */
 };
@@ -136,6 +138,7 @@ static void table_copy(struct table *to, const struct table *from)
 /* One more change; false: the process is dead already. */
 static bool change(struct mem_kv *m)
 {
+    CHECK_EQ(m->iterators, 0);
     if (m->fuse == 0) return false;
     if (m->fuse != UINT64_MAX) m->fuse--;
     m->changes++;
@@ -256,7 +259,9 @@ static struct kv_iter *mem_iter_new(struct kv *kv, enum kv_family family, bool b
 {
     (void)bulk;
     struct kv_iter *it = check_alloc(sizeof *it);
-    table_copy(&it->rows, &self(kv)->now[family]);
+    it->of = self(kv);
+    it->of->iterators++;
+    it->rows = it->of->now[family];
     it->at = SIZE_MAX;
     return it;
 }
@@ -308,7 +313,7 @@ static int mem_iter_error(struct kv_iter *it)
 static void mem_iter_free(struct kv_iter *it)
 {
     if (it == NULL) return;
-    table_free(&it->rows);
+    it->of->iterators--;
     free(it);
 }
 

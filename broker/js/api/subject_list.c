@@ -1,38 +1,31 @@
-/* subject_list.c - the rows of all subjects are visited in no order. What one turn finds is sorted
- * at once, as a run; in the end the runs are merged, which can stop anywhere, and those that were
- * met twice lie side by side. */
+/* subject_list.c - each part of the walk is sorted at once, as a run. The runs are merged at the
+ * end, which can pause anywhere and drops subjects that came twice. Where the parts come in order,
+ * a subject's rank is known early, and only the page that the client asked for is kept. */
 #include "broker/js/api/subject_list.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/js/common/engine_read.h"
+#include "broker/js/consumer/unreadable.h"
+#include "store/base/err.h"
 #include "store/base/subject_match.h"
 
-#define PART_PAGES 256 /* in one turn: 8,000 subjects, copied and sorted in 2 to 3 ms */
-#define PART_SUBJECTS (32 * PART_PAGES)
-#define FILTERS_FEW 256 /* tokens of filters that may take as long as the rest of the work */
+#define PART_PAGES 128     /* Per loop iteration: 6,000 subjects, copied and sorted in 2 to 3 ms. */
+#define FIRST_PART_PAGES 8 /* A search that ends within these doesn't queue behind large ones. */
+#define TOKENS_FEW 256 /* Matching this many tokens of filters may double the time of a page. */
 
 struct subject_run {
     size_t at, end;
 };
-struct part {
-    struct subject_list *list;
-    struct matches *hits;
-};
-
-static void filters_free(struct subject_list *l)
-{
-    if (l->filters.root != NULL) subject_trie_free(&l->filters);
-}
 
 void subject_list_free(struct subject_list *l)
 {
-    filters_free(l);
+    store_walk_free(l->walk);
     arena_free(&l->names);
     free(l->all);
     free(l->runs);
-    *l = (struct subject_list){.most = l->most};
+    *l = (struct subject_list){.most = l->most, .offset = l->offset, .page = l->page};
 }
 
 /* ---- finding ---- */
@@ -42,53 +35,45 @@ static bool full(const struct subject_list *l)
     return l->most != 0 && l->count > l->most;
 }
 
-static void found(struct subject_list *l, struct text subject, uint64_t count)
+static bool page_complete(const struct subject_list *l)
 {
+    uint64_t rank = l->before + l->sorted;
+    return l->page != 0 && rank > l->offset && rank - l->offset >= l->page;
+}
+
+static void found(void *ctx, struct text subject, const struct store_subject *row)
+{
+    struct subject_list *l = ctx;
+    if (full(l)) return;
+    if (l->ordered && page_complete(l)) {
+        l->after++;
+        return;
+    }
     if (l->count == l->max) {
         l->max = l->max == 0 ? 64 : l->max * 2;
         l->all = check_realloc(l->all, l->max * sizeof *l->all);
     }
     l->all[l->count++] =
-        (struct subject_listed){.name = arena_string(&l->names, subject), .count = count};
+        (struct subject_listed){.name = arena_string(&l->names, subject), .count = row->count};
 }
 
-static void look(void *ctx, struct text subject, const struct store_subject *row)
+/* Drops the subjects found so far if all of them sort before the page. */
+static void drop_early(struct subject_list *l)
 {
-    const struct part *p = ctx;
-    if (full(p->list)) return;
-    matches_clear(p->hits);
-    subject_trie_match(&p->list->filters, subject, p->hits);
-    if (p->hits->peer_count != 0) found(p->list, subject, row->count);
+    if (!l->ordered || l->before + l->count > l->offset) return;
+    l->before += l->count;
+    l->count = 0;
+    arena_free(&l->names);
 }
 
-static bool all_literal(const struct text *filters, size_t count)
+static void
+begin(struct subject_list *l, struct stream *s, const struct text *filters, size_t count)
 {
-    size_t literal = 0;
-    while (literal < count && subject_is_literal(filters[literal]))
-        literal++;
-    return literal == count;
-}
-
-static void begin(struct subject_list *l,
-                  struct env *env,
-                  struct stream *s,
-                  const struct text *filters,
-                  size_t count)
-{
-    const struct text none = {0};
-    struct store_subject row;
     subject_list_free(l);
     l->stream = s->id;
-    if (all_literal(filters, count)) { /* the rows are known */
-        l->bucket = UINT32_MAX;
-        for (size_t i = 0; i < count; i++)
-            if (store_subject_get(s->store, filters[i], &row) == 0) found(l, filters[i], row.count);
-        return;
-    }
-    struct subject_trie *t = &l->filters;
-    subject_trie_init(t, env_random(env));
-    for (size_t i = 0; i < count; i++)
-        (void)subject_trie_peer(t, subject_trie_bag(t, filters[i], none), 1, 1);
+    l->walk = store_walk_new(filters, count);
+    l->ordered = count == 1 && store_subjects_ordered(s->store);
+    store_walk_patient(l->walk);
 }
 
 static int by_name(const void *a, const void *b)
@@ -131,18 +116,26 @@ static void sink(struct subject_list *l, size_t at)
     }
 }
 
-/* Looks at some more. False: that was all. */
-static bool find_part(struct subject_list *l, struct engine *e, struct stream *s)
+/* Collects the next part. Returns 0 at the end, otherwise E_AGAIN or E_BUSY. */
+static int find_part(struct subject_list *l, struct engine *e, struct stream *s, uint32_t pages)
 {
-    struct part p = {.list = l, .hits = matches_new()};
-    uint32_t from = l->bucket;
-    uint32_t pages =
-        (uint32_t)(PART_PAGES * FILTERS_FEW / (FILTERS_FEW + l->filters.node_count)) + 1;
-    bool more = store_subjects(s->store, &l->bucket, pages, look, &p) && !full(l);
-    e->worked += JS_TURN_BYTES / pages * (l->bucket - from);
-    matches_free(p.hits);
+    uint64_t rows = store_work(state_store(s->state)).rows;
+    int rc = store_subjects(s->store, l->walk, pages, found, l);
+    e->worked += JS_LOOK_BYTES * (store_work(state_store(s->state)).rows - rows);
+    drop_early(l);
     sort_found(l);
-    return more;
+    return full(l) ? 0 : rc;
+}
+
+static uint32_t part_pages(const struct text *filters, size_t count)
+{
+    uint64_t tokens = TOKENS_FEW;
+    for (const struct text *f = filters; f < filters + count; f++) {
+        if (subject_is_literal(*f)) continue;
+        for (size_t i = 0; i < f->bytes; i++)
+            tokens += f->at[i] == '.';
+    }
+    return (uint32_t)((uint64_t)PART_PAGES * TOKENS_FEW / tokens) + 1;
 }
 
 bool subject_list_find(struct subject_list *l,
@@ -153,16 +146,17 @@ bool subject_list_find(struct subject_list *l,
 {
     struct engine *e = r->account->engine;
     bool begun = l->stream == s->id;
-    if (begun && l->bucket == UINT32_MAX) return true;
-    bool large = store_subject_count(s->store) > PART_SUBJECTS;
-    if (large && !all_literal(filters, count) && !engine_read_alone(r, JS_ALONE_LIST)) return false;
-    if (!begun) begin(l, e->o.env, s, filters, count);
-    if (find_part(l, e, s)) {
-        engine_read_later(e, r);
-        return false;
-    }
-    filters_free(l);
-    l->bucket = UINT32_MAX;
+    uint32_t pages = part_pages(filters, count);
+    if (begun && l->walk == NULL) return true;
+    if (!begun) begin(l, s, filters, count);
+    if (l->large && !engine_read_alone(r, JS_ALONE_LIST)) return false;
+    int rc = find_part(l, e, s, !l->large && pages > FIRST_PART_PAGES ? FIRST_PART_PAGES : pages);
+    l->large |= rc == E_AGAIN;
+    if (rc == E_BUSY) unreadable_read(e, r, &(struct store_cursor){0});
+    if (rc == E_AGAIN) engine_read_later(e, r);
+    if (rc != 0) return false;
+    store_walk_free(l->walk);
+    l->walk = NULL;
     for (size_t i = l->run_count; i-- > 0;)
         sink(l, i);
     return true;

@@ -1,9 +1,8 @@
-/* subject_list.h - the subjects of a stream that match some filters, by name. There may be
- * millions, so they are looked at, and put in order, part by part while the stream changes: each is
- * told as it was when it was looked at. Thread: loop. */
+/* subject_list.h - the subjects of a stream that match some filters, sorted by name. There may be
+ * millions, so they are collected in parts while the stream changes. Each has the count that it had
+ * when it was visited. Thread: loop. */
 #pragma once
 
-#include "broker/core/subject_trie.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/js.h"
 #include "store/base/arena.h"
@@ -14,10 +13,15 @@ struct subject_listed {
 };
 /* A zeroed one is empty. */
 struct subject_list {
-    uint64_t most;   /* set by the owner: more aren't looked for; 0: all are */
-    uint32_t stream; /* its id; 0: nothing was looked at */
-    uint32_t bucket; /* where that goes on */
-    struct subject_trie filters; /* until all are looked at: there may be thousands, too */
+    /* The owner's settings. */
+    uint64_t most;         /* The search stops once it has found more subjects. 0: no limit. */
+    uint64_t offset, page; /* The subjects that the owner needs, by rank. A page of 0 means all. */
+    /* Subjects that were counted and dropped because they sort before, or after, the page. */
+    uint64_t before, after;
+    uint32_t stream;         /* The stream's id; 0 before the search begins. */
+    struct store_walk *walk; /* NULL once the search is complete. */
+    bool ordered;            /* Each part sorts after the parts before it. */
+    bool large;              /* The search needs more than its first part. */
     struct arena names;
     struct subject_listed *all;
     size_t count, max, sorted; /* some may be there twice */

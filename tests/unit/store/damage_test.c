@@ -405,7 +405,7 @@ static void a_page_that_cannot_be_read_is_never_taken_for_an_empty_one(void **st
 {
     struct pair *p = *state;
     struct key_stream id = {.account = 1, .stream = 1};
-    struct key leaf = keys_leaf(id, 1), bucket;
+    struct key leaf = keys_leaf(id, 0), bucket;
     node_reopen(&p->here);
     assert_true(mem_kv_spoil(p->here.kv, KV_STATE, key_text(&leaf)));
     assert_int_equal(end_of(get_from_the_middle, &p->here), EXIT_CORRUPT);

@@ -16,7 +16,7 @@ static int decode_at(stream_seq first)
     struct writer w = {.grows = true};
     leaf_insert(l, 0, (struct leaf_entry){.first = first, .number = 1, .span = 3, .live = 3});
     int rc =
-        leaf_decode(NULL, (struct key_stream){0}, 0, l->page.class->encode(&l->page, &w), &again);
+        leaf_decode(NULL, (struct key_stream){0}, 0, leaf_encode(l, &w), &again);
     if (rc == 0) again->page.class->free(&again->page);
     l->page.class->free(&l->page);
     writer_free(&w);

@@ -1,6 +1,7 @@
 /* Random histories on a store and on arrays that do the same naively, with flushes, crashes at any
  * call that changes the map below, and replays; then every answer is compared. The same history
- * under a tiny budget and a large one must give equal answers (store.md, rules 7, 8, 9). */
+ * under a tiny budget and a large one must give equal answers (store.md, rules 7, 8, 9).
+ * A history starts in the layout of feature level 3 and is upgraded at the start, midway or never. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -20,8 +21,9 @@
 #define STREAMS 4
 #define SEQ_MAX 40000
 #define OPS_MAX 40000
+#define SUBJECTS_MAX 1500
 
-enum kind { OP_APPEND, OP_REMOVE, OP_BELOW, OP_SKIP, OP_NEW, OP_DELETE };
+enum kind { OP_APPEND, OP_REMOVE, OP_BELOW, OP_SKIP, OP_NEW, OP_DELETE, OP_UPGRADE };
 struct op {
     enum kind kind;
     uint32_t stream, subject, bytes;
@@ -50,6 +52,7 @@ struct world {
     uint64_t op_count, applied, flushed;
     uint64_t random, budget, burst;
     uint32_t id_next;
+    uint64_t upgrade_at; /* The number of operations before OP_UPGRADE. */
     bool flushing;
     struct store_cursor cursor;
 };
@@ -91,6 +94,8 @@ static void model_first(struct model_stream *m)
         m->first++;
 }
 
+static const uint32_t subject_counts[] = {1, 201, SUBJECTS_MAX, 12, SUBJECTS_MAX};
+
 static void model_apply(struct model_stream *m, const struct op *op, int64_t now)
 {
     switch (op->kind) {
@@ -116,7 +121,7 @@ static void model_apply(struct model_stream *m, const struct op *op, int64_t now
         m->exists = true;
         m->id = op->subject;
         m->history = op->bytes;
-        m->subjects = 1 + op->subject % 2 * 200;
+        m->subjects = subject_counts[op->subject % ARRAY_COUNT(subject_counts)];
         m->first = op->seq;
         m->last = op->seq - 1;
         m->last_ns = 0;
@@ -124,6 +129,8 @@ static void model_apply(struct model_stream *m, const struct op *op, int64_t now
     case OP_DELETE:
         m->exists = false;
         break;
+    case OP_UPGRADE:
+        return;
     }
     model_first(m);
 }
@@ -196,6 +203,9 @@ static void store_op(struct world *w, const struct op *op, int64_t now)
         store_stream_delete(*ss);
         *ss = NULL;
         break;
+    case OP_UPGRADE:
+        store_upgrade(w->store);
+        break;
     }
 }
 
@@ -213,7 +223,11 @@ static void apply_store(struct world *w, const struct op *op)
 
 static void apply(struct world *w, struct op op)
 {
-    assert_true(w->op_count < OPS_MAX);
+    assert_true(w->op_count + 1 < OPS_MAX);
+    if (w->op_count == w->upgrade_at) {
+        w->ops[w->op_count++] = (struct op){.kind = OP_UPGRADE};
+        apply_store(w, &w->ops[w->upgrade_at]);
+    }
     w->ops[w->op_count++] = op;
     model_apply(&w->models[op.stream], &op, op_time(w->op_count));
     apply_store(w, &op);
@@ -272,6 +286,7 @@ static void open_store(struct world *w)
     w->applied = at.index;
     w->flushing = false;
     struct store_row_visitor v = {.row = open_row, .ctx = w};
+    if (w->applied > w->upgrade_at) store_upgrade(w->store);
     assert_int_equal(store_rows(w->store, TEXT("s"), v), 0);
 }
 
@@ -310,7 +325,7 @@ static void check_counts(struct world *w, uint32_t stream)
 {
     const struct model_stream *ms = &w->models[stream];
     uint64_t msgs = 0, bytes = 0, subjects = 0;
-    static bool seen[512];
+    static bool seen[SUBJECTS_MAX];
     memset(seen, 0, sizeof seen);
     for (uint64_t seq = ms->first; seq <= ms->last; seq++) {
         const struct model_msg *m = &ms->msgs[seq];
@@ -330,6 +345,26 @@ static void check_counts(struct world *w, uint32_t stream)
     assert_int_equal(c.last_ns, ms->last_ns);
 }
 
+/* Lets the readers finish if a patient cursor waits for them. */
+static bool waited(struct world *w, int rc)
+{
+    if (rc == E_BUSY) assert_true(w->cursor.patient && step_env_run(w->env));
+    return rc == E_BUSY;
+}
+
+static void check_head(struct world *w, uint32_t stream, uint64_t seq)
+{
+    char name[64];
+    const struct model_msg *m = &w->models[stream].msgs[seq];
+    struct store_head head;
+    int rc;
+    while (waited(w, rc = store_peek(w->streams[stream], seq, &w->cursor, &head)))
+        continue;
+    assert_int_equal(rc, 0);
+    assert_int_equal(head.bytes, model_bytes(m));
+    assert_true(text_equal(head.subject, subject_name(name, sizeof name, m->subject)));
+}
+
 static void check_every_sequence(struct world *w, uint32_t stream)
 {
     const struct model_stream *ms = &w->models[stream];
@@ -337,7 +372,10 @@ static void check_every_sequence(struct world *w, uint32_t stream)
     uint64_t low = ms->first > 3 ? ms->first - 3 : 0;
     for (uint64_t seq = low; seq <= ms->last + 2; seq++) {
         bool live = seq >= ms->first && seq <= ms->last && ms->msgs[seq].live;
-        int rc = store_get(w->streams[stream], seq, &w->cursor, &m);
+        int rc;
+        if (live) check_head(w, stream, seq);
+        while (waited(w, rc = store_get(w->streams[stream], seq, &w->cursor, &m)))
+            continue;
         if (rc != (live ? 0 : E_NOTFOUND)) fail_msg("get %lu gave %d", seq, rc);
         if (live) check_msg(w, stream, &m, seq);
     }
@@ -389,7 +427,7 @@ static void check_next(struct world *w, uint32_t stream, const struct text *filt
         struct store_msg m;
         uint32_t scan = 1 + (uint32_t)rnd(w, 500);
         int rc = store_next(w->streams[stream], &from, filters, count, scan, &w->cursor, &m);
-        if (rc == E_AGAIN) continue;
+        if (rc == E_AGAIN || waited(w, rc)) continue;
         while (at <= ms->last && !(ms->msgs[at].live && model_match(&ms->msgs[at], filters, count)))
             at++;
         if (rc == E_NOTFOUND) break;
@@ -411,7 +449,9 @@ static void check_last(struct world *w, uint32_t stream, struct text filter)
     while (want >= ms->first && !(ms->msgs[want].live && model_match(&ms->msgs[want], &filter, 1)))
         want--;
     struct store_msg m;
-    int rc = store_last(w->streams[stream], filter, upto, &w->cursor, &m);
+    int rc;
+    while (waited(w, rc = store_last(w->streams[stream], filter, upto, &w->cursor, &m)))
+        upto = upto == 0 ? 0 : w->cursor.upto;
     assert_int_equal(rc, want < ms->first ? E_NOTFOUND : 0);
     if (rc == 0) check_msg(w, stream, &m, want);
 }
@@ -436,13 +476,14 @@ static void check_subject(struct world *w, uint32_t stream, uint32_t subject)
     assert_int_equal(row.last_bytes, model_bytes(&ms->msgs[last]));
     assert_int_equal(exact, first);
     assert_true(row.first <= first && row.first >= ms->first);
-    if (ms->history > 1) assert_int_equal(row.first, first);
+    if (ms->history == 5) assert_int_equal(row.first, first);
 }
 
 struct listing {
     struct world *w;
     uint32_t stream;
-    uint64_t count;
+    bool ordered;
+    bool seen[SUBJECTS_MAX];
 };
 static void listed(void *ctx, struct text subject, const struct store_subject *row)
 {
@@ -451,7 +492,29 @@ static void listed(void *ctx, struct text subject, const struct store_subject *r
     const struct model_msg *m = &l->w->models[l->stream].msgs[row->last];
     assert_true(m->live);
     assert_true(text_equal(subject, subject_name(name, sizeof name, m->subject)));
-    l->count++;
+    assert_false(l->ordered && l->seen[m->subject]);
+    l->seen[m->subject] = true;
+}
+
+static void
+check_walk(struct world *w, uint32_t stream, const struct text *filters, size_t count)
+{
+    const struct model_stream *ms = &w->models[stream];
+    struct store_stream *ss = w->streams[stream];
+    struct listing l = {.w = w, .stream = stream, .ordered = store_subjects_ordered(ss)};
+    struct store_walk *walk = store_walk_new(filters, count);
+    bool want[SUBJECTS_MAX] = {0}, all = true;
+    if (w->cursor.patient) store_walk_patient(walk);
+    while (store_subjects(ss, walk, 1 + (uint32_t)rnd(w, 8), listed, &l) != 0)
+        (void)step_env_run(w->env); /* The upgrade and flushes continue meanwhile. */
+    store_walk_free(walk);
+    for (uint64_t seq = ms->first; seq <= ms->last; seq++) {
+        if (!ms->msgs[seq].live) continue;
+        want[ms->msgs[seq].subject] = model_match(&ms->msgs[seq], filters, count);
+        all = all && want[ms->msgs[seq].subject];
+    }
+    assert_memory_equal(l.seen, want, sizeof want);
+    if (store_covers(ss, filters, count)) assert_true(all);
 }
 
 static void check_seq_at(struct world *w, uint32_t stream)
@@ -468,11 +531,14 @@ static void check_seq_at(struct world *w, uint32_t stream)
 
 static void check_stream(struct world *w, uint32_t stream)
 {
-    static const char *const filters[] = {"s.>", "s.1.*", "s.2.>", "s.*.14.>", "s.0.3", "x.>"};
+    static const char *const filters[] = {"s.>", "s.1.*", "s.2.>", "s.*.14.>", "s.0.3", "x.>",
+                                          "s.2.14.>", "*.1.7.>", "s.0.21.with.a.longer.tail.*.>"};
     if (!w->models[stream].exists) {
         assert_null(w->streams[stream]);
         return;
     }
+    store_cursor_close(&w->cursor);
+    w->cursor.patient = rnd(w, 2) == 0;
     check_counts(w, stream);
     check_every_sequence(w, stream);
     check_deleted(w, stream);
@@ -481,6 +547,7 @@ static void check_stream(struct world *w, uint32_t stream)
         struct text two[2] = {text_of(filters[i]), TEXT("s.2.17")};
         check_next(w, stream, two, 1 + rnd(w, 2));
         check_last(w, stream, two[0]);
+        check_walk(w, stream, two, 1 + rnd(w, 2));
     }
     check_last(w, stream, TEXT(">"));
     for (uint32_t i = 0; i < 10; i++) {
@@ -492,10 +559,7 @@ static void check_stream(struct world *w, uint32_t stream)
         check_next(w, stream, &text, 1);
         check_seq_at(w, stream);
     }
-    struct listing l = {.w = w, .stream = stream};
-    uint32_t at = 0;
-    assert_false(store_subjects(w->streams[stream], &at, UINT32_MAX, listed, &l));
-    assert_int_equal(l.count, store_stream_counts(w->streams[stream]).subjects);
+    check_walk(w, stream, NULL, 0);
 }
 
 static void check_all(struct world *w)
@@ -524,6 +588,11 @@ static void append_op(struct world *w, uint32_t stream)
     if (rnd(w, 300) == 0) bytes = 1000 + (uint32_t)rnd(w, 80000);
     struct op op = {.kind = OP_APPEND, .stream = stream, .bytes = bytes};
     op.subject = (uint32_t)rnd(w, m->subjects);
+    char name[64];
+    /* The reads finish at some later time, when the rows may have changed. */
+    if (rnd(w, 8) == 0)
+        (void)store_ready_publish(w->streams[stream], subject_name(name, sizeof name, op.subject));
+    if (rnd(w, 50) == 0) (void)store_ready_last(w->streams[stream], TEXT("s.1.>"));
     apply(w, op);
     uint32_t count;
     uint64_t oldest = model_oldest(m, op.subject, &count);
@@ -537,11 +606,11 @@ static void random_op(struct world *w)
     struct model_stream *m = &w->models[stream];
     uint64_t dice = rnd(w, 1000);
     if (!m->exists) {
-        static const uint32_t histories[] = {0, 1, 5, 0};
+        static const uint32_t histories[] = {0, 1, 5, 0, 70};
         apply(w, (struct op){.kind = OP_NEW,
                              .stream = stream,
                              .subject = ++w->id_next,
-                             .bytes = histories[rnd(w, 4)],
+                             .bytes = histories[rnd(w, ARRAY_COUNT(histories))],
                              .seq = 1 + rnd(w, 3) * 50});
     } else if (dice < 1 && rnd(w, 4) == 0) {
         apply(w, (struct op){.kind = OP_DELETE, .stream = stream});
@@ -554,6 +623,7 @@ static void random_op(struct world *w)
                      .kind = OP_BELOW, .stream = stream, .seq = below, .told = rnd(w, 2) == 0});
     } else if (dice < 250) {
         uint64_t seq = rnd(w, 3) == 0 ? random_live(w, m) : m->first <= m->last ? m->first : 0;
+        if (seq != 0 && rnd(w, 4) == 0) (void)store_ready_remove(w->streams[stream], seq);
         if (seq != 0) apply(w, (struct op){.kind = OP_REMOVE, .stream = stream, .seq = seq});
     } else {
         for (uint64_t n = rnd(w, w->burst); n > 0 && m->last + 2 < SEQ_MAX; n--)
@@ -564,6 +634,7 @@ static void random_op(struct world *w)
 static void world_open(struct world *w, uint64_t seed, uint64_t budget)
 {
     *w = (struct world){.random = seed * 1000003 + 1, .budget = budget, .burst = 3 + seed % 4};
+    w->upgrade_at = seed % 5 == 0 ? UINT64_MAX : seed % 5 == 1 ? 0 : 500 + rnd(w, 2500);
     w->env = step_env_new(seed);
     w->kv = mem_kv_new();
     w->ops = check_alloc(OPS_MAX * sizeof *w->ops);
@@ -595,6 +666,7 @@ static void history(uint64_t seed, uint64_t budget, bool crashes, uint64_t ops)
         if (rnd(&w, 3) == 0) flush_start(&w);
         for (uint64_t n = rnd(&w, 5); n > 0; n--)
             step_env_run(w.env);
+        if (rnd(&w, 4) == 0) step_env_run_late(w.env);
         if (rnd(&w, 4) == 0) step_env_run_all(w.env);
         if (rnd(&w, 8) == 0) check_stream(&w, (uint32_t)rnd(&w, STREAMS));
         if (!crashes || rnd(&w, 3) != 0) continue;
@@ -622,14 +694,14 @@ static void history(uint64_t seed, uint64_t budget, bool crashes, uint64_t ops)
 static void random_histories_agree_with_the_model(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++)
+    for (uint64_t seed = 1; seed <= 5; seed++)
         history(seed, GIB(1), false, 6000);
 }
 
 static void random_histories_agree_under_a_tiny_budget(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++)
+    for (uint64_t seed = 1; seed <= 5; seed++)
         history(seed, 1, false, 6000);
 }
 
@@ -645,7 +717,7 @@ static void search(void **state)
     (void)state;
     for (uint64_t seed = search_from; seed < search_to; seed++) {
         printf("seed %lu\n", seed);
-        history(seed, seed % 3 == 0 ? GIB(1) : seed % 3, seed % 4 != 0, 4000);
+        history(seed, seed % 3 == 0 ? GIB(1) : 1 + seed % 3 / 2 * KIB(200), seed % 4 != 0, 4000);
     }
 }
 

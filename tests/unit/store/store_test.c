@@ -314,6 +314,9 @@ static void a_patient_cursor_never_waits_for_the_disk(void **state)
     stream_seq from = 1;             /* a scan, too, and from where it stood */
     store_cursor_close(&c);
     assert_true(c.patient);
+    w.block = 0; /* The subject's row is read by a thread too. */
+    assert_int_equal(store_next(ss, &from, &TEXT("x"), 1, 1000, &c, &m), E_BUSY);
+    env_uv_run(f->env);
     store_on_loaded(f->store, NULL, NULL);
     assert_int_equal(store_next(ss, &from, &TEXT("x"), 1, 1000, &c, &m), E_NOTFOUND);
     store_cursor_close(&c);
@@ -449,9 +452,10 @@ static void subjects_stay_while_they_are_listed(void **state)
         append(f, l.ss, name, 10);
     }
     flush(f);
-    uint32_t at = 0;
-    while (store_subjects(l.ss, &at, 10, look_others_up, &l)) {
+    struct store_walk *walk = store_walk_new(NULL, 0);
+    while (store_subjects(l.ss, walk, 10, look_others_up, &l) == E_AGAIN) {
     }
+    store_walk_free(walk);
     assert_int_equal(l.count, 2000);
     store_applied(f->store, (struct store_at){.index = f->index, .term = 1}, 1);
     assert_true(store_stats(f->store).page_bytes < KIB(64));

@@ -114,7 +114,7 @@ static void watch(const char *json, bool old)
         change(s, upto, &keys, old);
         if (turns == 5) state_world_flush(&w);
     } while (latest_on(parts->latest, 20) && ++turns);
-    assert_in_range(turns, 20, 100);
+    assert_in_range(turns, 10, 100);
     change(s, upto, &keys, old);
     assert_int_equal(consumer_count_on(parts), 0);
     assert_false(consumer_counting(parts));

@@ -1,0 +1,154 @@
+#include "store/state/seq_set.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/base/check.h"
+
+#define CHUNK_SPAN 65536
+#define BITMAP_BYTES (CHUNK_SPAN / 8)
+#define OFFSETS_MAX 2048 /* Beyond this, inserting into the sorted array gets slow. */
+
+/* The members in [base, base + CHUNK_SPAN). Exactly one of `offsets` and `bits` is set. */
+struct seq_chunk {
+    stream_seq base;
+    uint32_t count, max;
+    uint16_t *offsets; /* Ascending. */
+    uint64_t *bits;
+};
+
+void seq_set_free(struct seq_set *s)
+{
+    for (size_t i = 0; i < s->chunk_count; i++) {
+        free(s->chunks[i].offsets);
+        free(s->chunks[i].bits);
+    }
+    free(s->chunks);
+    *s = (struct seq_set){0};
+}
+
+/* Returns the index of the first chunk that ends after seq. */
+static size_t chunk_index(const struct seq_set *s, stream_seq seq)
+{
+    size_t low = 0, high = s->chunk_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (s->chunks[middle].base < seq - seq % CHUNK_SPAN) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Returns the number of the chunk's members below the offset. */
+static uint32_t chunk_rank(const struct seq_chunk *c, uint32_t offset)
+{
+    uint32_t low = 0, high = c->count;
+    if (c->bits != NULL) {
+        for (uint32_t i = 0; i < offset / 64; i++)
+            low += (uint32_t)__builtin_popcountll(c->bits[i]);
+        uint64_t below = (UINT64_C(1) << offset % 64) - 1;
+        return low + (uint32_t)__builtin_popcountll(c->bits[offset / 64] & below);
+    }
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (c->offsets[middle] < offset) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static stream_seq chunk_next(const struct seq_chunk *c, uint32_t offset)
+{
+    if (c->bits == NULL) {
+        uint32_t at = chunk_rank(c, offset);
+        return at == c->count ? 0 : c->base + c->offsets[at];
+    }
+    uint64_t mask = UINT64_MAX << offset % 64;
+    for (uint64_t word = offset / 64; word < CHUNK_SPAN / 64; word++, mask = UINT64_MAX) {
+        uint64_t bits = c->bits[word] & mask;
+        if (bits != 0) return c->base + word * 64 + (unsigned)__builtin_ctzll(bits);
+    }
+    return 0;
+}
+
+static struct seq_chunk *chunk_for(struct seq_set *s, stream_seq seq)
+{
+    stream_seq base = seq - seq % CHUNK_SPAN;
+    size_t at = chunk_index(s, seq);
+    if (at < s->chunk_count && s->chunks[at].base == base) return &s->chunks[at];
+    if (s->chunk_count == s->chunk_max) {
+        size_t more = s->chunk_max == 0 ? 1 : s->chunk_max;
+        s->chunk_max += more;
+        s->bytes += more * sizeof *s->chunks;
+        s->chunks = check_realloc(s->chunks, s->chunk_max * sizeof *s->chunks);
+    }
+    memmove(&s->chunks[at + 1], &s->chunks[at], (s->chunk_count++ - at) * sizeof *s->chunks);
+    s->chunks[at] = (struct seq_chunk){.base = base};
+    return &s->chunks[at];
+}
+
+/* Makes room for one more offset, or turns the chunk into a bitmap. */
+static void chunk_grow(struct seq_set *s, struct seq_chunk *c)
+{
+    s->bytes -= c->max * sizeof *c->offsets;
+    if (c->max < OFFSETS_MAX) {
+        c->max = c->max == 0 ? 8 : c->max * 2;
+        c->offsets = check_realloc(c->offsets, c->max * sizeof *c->offsets);
+        s->bytes += c->max * sizeof *c->offsets;
+        return;
+    }
+    c->bits = check_alloc(BITMAP_BYTES);
+    for (uint32_t i = 0; i < c->count; i++)
+        c->bits[c->offsets[i] / 64] |= UINT64_C(1) << c->offsets[i] % 64;
+    free(c->offsets);
+    c->offsets = NULL;
+    s->bytes += BITMAP_BYTES;
+}
+
+bool seq_set_add(struct seq_set *s, stream_seq seq)
+{
+    CHECK(seq != 0);
+    struct seq_chunk *c = chunk_for(s, seq);
+    uint32_t offset = (uint32_t)(seq - c->base);
+    if (c->bits == NULL && c->count == c->max) chunk_grow(s, c);
+    if (c->offsets == NULL) {
+        CHECK(c->bits != NULL);
+        uint64_t bit = UINT64_C(1) << offset % 64;
+        if ((c->bits[offset / 64] & bit) != 0) return false;
+        c->bits[offset / 64] |= bit;
+    } else {
+        uint32_t at = chunk_rank(c, offset);
+        if (at < c->count && c->offsets[at] == offset) return false;
+        memmove(&c->offsets[at + 1], &c->offsets[at], (c->count - at) * sizeof *c->offsets);
+        c->offsets[at] = (uint16_t)offset;
+    }
+    c->count++;
+    s->count++;
+    return true;
+}
+
+stream_seq seq_set_next(const struct seq_set *s, stream_seq from)
+{
+    for (size_t i = chunk_index(s, from); i < s->chunk_count; i++) {
+        const struct seq_chunk *c = &s->chunks[i];
+        stream_seq next = chunk_next(c, from > c->base ? (uint32_t)(from - c->base) : 0);
+        if (next != 0) return next;
+    }
+    return 0;
+}
+
+uint64_t seq_set_rank(const struct seq_set *s, stream_seq seq)
+{
+    size_t at = chunk_index(s, seq);
+    uint64_t rank = 0;
+    for (size_t i = 0; i < at; i++)
+        rank += s->chunks[i].count;
+    if (at == s->chunk_count || s->chunks[at].base > seq) return rank;
+    return rank + chunk_rank(&s->chunks[at], (uint32_t)(seq - s->chunks[at].base));
+}

@@ -1,0 +1,31 @@
+/* seq_set.h - a set of sequences in little memory: two bytes per member where they are sparse, and
+ * one bit per sequence where they are dense. Members may be added in any order.
+ * Source: Chambi et al., Better bitmap performance with Roaring bitmaps, 2016. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "store/base/units.h"
+
+struct seq_chunk;
+
+/* A zeroed set is empty. */
+struct seq_set {
+    struct seq_chunk *chunks; /* Ascending. */
+    size_t chunk_count, chunk_max;
+    uint64_t count; /* Members. */
+    uint64_t bytes; /* Memory in use. */
+};
+
+void seq_set_free(struct seq_set *s);
+/* Returns false if seq was a member already. */
+bool seq_set_add(struct seq_set *s, stream_seq seq);
+/* Returns the smallest member that is at least `from`, or 0. */
+stream_seq seq_set_next(const struct seq_set *s, stream_seq from);
+static inline bool seq_set_has(const struct seq_set *s, stream_seq seq)
+{
+    return seq != 0 && seq_set_next(s, seq) == seq;
+}
+/* Returns the number of members below seq. */
+uint64_t seq_set_rank(const struct seq_set *s, stream_seq seq);

@@ -1,0 +1,258 @@
+/* subject_walk.c - no subject is missed that exists throughout a walk. A bucket split moves rows
+ * only to higher buckets and the upgrade moves them only into the index, which is visited last.
+ * Both can make a subject come twice; a stream that has no buckets gives each subject once. */
+#include "store/subjects/subject_walk.h"
+
+#include <stdlib.h>
+
+#include "store/base/err.h"
+#include "store/base/subject_match.h"
+#include "store/store_types.h"
+
+#define READ_COST 8 /* A read on the loop, in visits of resident pages. */
+#define TRIES_MAX 3 /* Then the cache is too small to keep what was fetched. */
+#define BUCKETS_AHEAD 64
+
+/* ---- filters become ranges ---- */
+
+static struct text keep(struct store_walk *w, struct text t)
+{
+    const uint8_t *at = w->texts.base + w->texts.bytes;
+    writer_put(&w->texts, t.at, t.bytes);
+    return kv_text(at, t.bytes);
+}
+
+/* Returns the range of the subjects that start with the prefix, which is empty or ends in a dot. */
+static struct subject_range range_of(struct store_walk *w, struct text prefix)
+{
+    struct subject_range r = {.low = keep(w, prefix), .high = keep(w, prefix)};
+    if (prefix.bytes != 0) w->texts.base[w->texts.bytes - 1]++;
+    return r;
+}
+
+static int range_order(const void *a, const void *b)
+{
+    return subject_compare(((const struct subject_range *)a)->low,
+                           ((const struct subject_range *)b)->low);
+}
+
+/* Ranges of prefixes are disjoint or nested, so it is enough to drop the inner ones. */
+static void merge_ranges(struct store_walk *w)
+{
+    size_t kept = 0;
+    qsort(w->ranges, w->range_count, sizeof *w->ranges, range_order);
+    for (size_t i = 0; i < w->range_count; i++) {
+        if (kept == 0 || !subject_below(w->ranges[i].low, w->ranges[kept - 1].high))
+            w->ranges[kept++] = w->ranges[i];
+    }
+    w->range_count = kept;
+}
+
+static void drop_repeated_literals(struct store_walk *w)
+{
+    size_t kept = 0;
+    subject_sort(w->literals, w->literal_count);
+    for (size_t i = 0; i < w->literal_count; i++) {
+        if (kept > 0 && text_equal(w->literals[i], w->literals[kept - 1])) continue;
+        if (w->range_count > 0 && filter_set_match(&w->wildcards, w->literals[i])) continue;
+        w->literals[kept++] = w->literals[i];
+    }
+    w->literal_count = kept;
+}
+
+struct store_walk *store_walk_new(const struct text *filters, size_t count)
+{
+    static const struct text all = {.at = ">", .bytes = 1};
+    if (count == 0) {
+        filters = &all;
+        count = 1;
+    }
+    struct store_walk *w = check_alloc(sizeof *w);
+    struct text *wildcards = check_alloc(count * sizeof *wildcards);
+    size_t bytes = 1;
+    for (size_t i = 0; i < count; i++)
+        bytes += 3 * filters[i].bytes;
+    w->texts = writer_over(check_realloc(NULL, bytes), bytes);
+    w->literals = check_alloc(count * sizeof *w->literals);
+    w->ranges = check_alloc((count + 1) * sizeof *w->ranges); /* store_covers needs two. */
+    for (size_t i = 0; i < count; i++) {
+        struct text filter = keep(w, filters[i]), prefix = filter_set_prefix(filter);
+        if (prefix.bytes == filter.bytes) {
+            w->literals[w->literal_count++] = filter;
+        } else {
+            wildcards[w->range_count] = filter;
+            w->ranges[w->range_count++] = range_of(w, prefix);
+        }
+    }
+    filter_set_init(&w->wildcards, wildcards, w->range_count);
+    free(wildcards);
+    merge_ranges(w);
+    drop_repeated_literals(w);
+    return w;
+}
+
+void store_walk_free(struct store_walk *w)
+{
+    if (w == NULL) return;
+    slice_release(&w->next);
+    filter_set_free(&w->wildcards);
+    free(w->texts.base);
+    free(w->literals);
+    free(w->ranges);
+    free(w);
+}
+
+/* ---- walking ---- */
+
+struct visit {
+    struct store_walk *walk;
+    struct store_stream *ss;
+    void (*each)(void *ctx, const struct subject_row *row);
+    void *ctx;
+};
+
+static bool may_wait(struct store_walk *w)
+{
+    return w->patient && w->tries++ < TRIES_MAX;
+}
+
+static bool in_ranges(const struct store_walk *w, struct text subject)
+{
+    size_t low = 0, high = w->range_count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (subject_compare(w->ranges[middle].low, subject) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low > 0 && subject_below(subject, w->ranges[low - 1].high);
+}
+
+static void visit_row(const struct visit *v, const struct subject_row *row)
+{
+    v->walk->seen++;
+    if (filter_set_match(&v->walk->wildcards, subject_row_text(row))) v->each(v->ctx, row);
+}
+
+static int visit_literal(const struct visit *v)
+{
+    struct store_walk *w = v->walk;
+    struct text subject = w->literals[w->literal];
+    uint64_t hash = subjects_hash(v->ss, subject);
+    if (may_wait(w) && !subjects_ready(v->ss, hash, subject)) {
+        for (size_t i = w->literal + 1; i < w->literal_count && i < w->literal + BUCKETS_AHEAD; i++)
+            (void)subjects_ready(v->ss, subjects_hash(v->ss, w->literals[i]), w->literals[i]);
+        return E_BUSY;
+    }
+    const struct subject_row *row = subjects_find(v->ss, hash, subject);
+    if (row != NULL) v->each(v->ctx, row);
+    w->literal++;
+    return 0;
+}
+
+static int visit_bucket(const struct visit *v)
+{
+    struct store_walk *w = v->walk;
+    if (!subject_buckets_resident(v->ss, w->bucket) && may_wait(w)) {
+        for (uint32_t b = w->bucket; b < w->bucket + BUCKETS_AHEAD; b++) {
+            if (!subject_buckets_resident(v->ss, b)) page_fetch_bucket(v->ss, b);
+        }
+        return E_BUSY;
+    }
+    const struct subject_page *p = subject_buckets_page(v->ss, w->bucket++);
+    v->ss->store->work.rows += p->rows;
+    for (const struct subject_row *row = subject_page_next(p, NULL); row != NULL;
+         row = subject_page_next(p, row)) {
+        if (in_ranges(w, subject_row_text(row))) visit_row(v, row);
+    }
+    return 0;
+}
+
+static int visit_range(const struct visit *v)
+{
+    struct store_walk *w = v->walk;
+    struct subject_range r = w->ranges[w->range];
+    w->bucket = UINT32_MAX;
+    if (w->next.bytes != 0) r.low = subject_bound(w->next);
+    if (may_wait(w) && !subject_index_has_page(v->ss, r.low)) {
+        page_fetch_range(v->ss, r.low, r.high);
+        return E_BUSY;
+    }
+    const struct subject_page *p = subject_index_page(v->ss, r.low, r.high);
+    bool more = p->high.bytes != 0 && subject_below(subject_bound(p->high), r.high);
+    bool inside = more && subject_compare(subject_bound(p->low), r.low) >= 0;
+    v->ss->store->work.rows += p->rows;
+    for (const struct subject_row *row = subject_page_next(p, NULL); row != NULL;
+         row = subject_page_next(p, row)) {
+        struct text subject = subject_row_text(row);
+        if (row->count == 0) continue;
+        if (inside || (subject_compare(subject, r.low) >= 0 && subject_below(subject, r.high)))
+            visit_row(v, row);
+    }
+    slice_release(&w->next);
+    if (more) w->next = slice_ref(p->high);
+    if (!more) w->range++;
+    return 0;
+}
+
+static bool finished(const struct store_walk *w)
+{
+    return w->literal == w->literal_count && w->range == w->range_count;
+}
+
+static int visit_next(const struct visit *v)
+{
+    struct store_walk *w = v->walk;
+    const struct subject_buckets *buckets = &v->ss->subjects.buckets;
+    if (w->literal < w->literal_count) return visit_literal(v);
+    if (w->bucket < buckets->moved) w->bucket = buckets->moved;
+    return w->bucket < buckets->count ? visit_bucket(v) : visit_range(v);
+}
+
+int subject_walk_on(struct store_walk *w,
+                    struct store_stream *ss,
+                    uint32_t pages,
+                    void (*each)(void *ctx, const struct subject_row *row),
+                    void *ctx)
+{
+    struct store *s = ss->store;
+    const struct visit v = {.walk = w, .ss = ss, .each = each, .ctx = ctx};
+    for (uint64_t cost = 0; !finished(w); cost++) {
+        if (cost >= pages) return E_AGAIN;
+        uint64_t reads = s->work.loop_reads;
+        s->pages.held++; /* The callback may look up other subjects. */
+        int rc = visit_next(&v);
+        s->pages.held--;
+        if (rc != 0) return rc;
+        w->tries = 0;
+        cost += READ_COST * (s->work.loop_reads - reads);
+        pages_trim(&s->pages);
+    }
+    return 0;
+}
+
+static void ignore_row(void *ctx, const struct subject_row *row)
+{
+    (void)ctx;
+    (void)row;
+}
+
+bool store_covers(struct store_stream *ss, const struct text *filters, size_t count)
+{
+    if (count != 1) return count == 0;
+    struct text prefix = filter_set_prefix(filters[0]);
+    if (prefix.bytes + 1 != filters[0].bytes || filters[0].at[prefix.bytes] != '>') return false;
+    if (prefix.bytes == 0) return true;
+    struct store_walk *w = store_walk_new(filters, 1);
+    struct subject_range inside = w->ranges[0];
+    w->ranges[0] = (struct subject_range){.high = inside.low};
+    w->ranges[1] = (struct subject_range){.low = inside.high};
+    w->range_count = 2;
+    while (w->seen == 0 && subject_walk_on(w, ss, 1, ignore_row, NULL) == E_AGAIN)
+        continue;
+    bool covers = w->seen == 0;
+    store_walk_free(w);
+    return covers;
+}

@@ -1,0 +1,35 @@
+/* subject_walk.h - visits the subjects that match some filters, in parts, while the stream changes.
+ * A literal filter is one look-up, and a wildcard filter is the range of its literal prefix. Hash
+ * buckets of an older store are all read. Thread: loop. store.h has the public functions. */
+#pragma once
+
+#include "store/subjects/subject_page.h"
+
+/* The subjects from `low` on and below `high`. An empty `high` is no bound. */
+struct subject_range {
+    struct text low, high;
+};
+
+struct store_walk {
+    struct writer texts; /* The bytes of all filters and bounds. */
+    struct text *literals;
+    size_t literal_count;
+    struct filter_set wildcards;
+    struct subject_range *ranges; /* Sorted, without overlaps. */
+    size_t range_count;
+    bool patient; /* Return E_BUSY instead of reading on the loop. */
+    /* The position. Literals come first, then buckets, then ranges. */
+    size_t literal, range;
+    uint32_t bucket;
+    struct slice next; /* The subject at which the range continues; empty at its start. */
+    uint32_t tries;    /* E_BUSY results at this position. */
+    uint64_t seen;     /* Subjects inside the ranges, matching or not. Equal on all replicas. */
+};
+
+/* Visits about `pages` pages. Returns 0 at the end, otherwise E_AGAIN or E_BUSY. May evict pages.
+ */
+NODISCARD int subject_walk_on(struct store_walk *w,
+                              struct store_stream *ss,
+                              uint32_t pages,
+                              void (*each)(void *ctx, const struct subject_row *row),
+                              void *ctx);
