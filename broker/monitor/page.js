@@ -3,7 +3,6 @@
 
 const POLL_MS = 2000;
 const TIMEOUT_MS = 8000;
-const HISTORY_SAMPLES = 120;
 const NONE = "\u2013";
 const BASE = location.pathname.replace(/\/*$/, "/").replace(/^\/+/, "/");
 const STATES = {
@@ -34,6 +33,7 @@ function replace(id, ...children) {
 // ---- figures ----
 
 const number = (n) => (n === undefined ? NONE : n.toLocaleString("en-US"));
+const unbroken = (text) => text.replaceAll(" ", "\u00a0");
 const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 function size(bytes) {
@@ -98,7 +98,7 @@ function drawVerdict(status) {
     `${size(status.totals.bytes)} stored`,
     status.last_backup ? `last backup ${ago(status, status.last_backup)}` : "no backup yet",
   ];
-  setVerdict(status.status, headlines[status.status], facts.join(" \u00b7 "));
+  setVerdict(status.status, headlines[status.status], facts.map(unbroken).join(" \u00b7 "));
   replace("findings", ...status.findings.map(finding));
 }
 
@@ -112,19 +112,15 @@ function svg(tag, attributes) {
 
 function plot(title, values, format) {
   const peak = Math.max(0, ...values);
-  const left = HISTORY_SAMPLES - values.length + 1;
-  const points = values.map((value, i) => `${left + i},${100 - (100 * value) / (peak || 1)}`).join(" ");
-  const picture = svg("svg", {
-    viewBox: `1 0 ${HISTORY_SAMPLES - 1} 100`, preserveAspectRatio: "none", "aria-hidden": "true",
-  });
-  picture.append(
-    svg("polygon", { points: `${left},100 ${points} ${HISTORY_SAMPLES},100` }),
-    svg("polyline", { points }));
+  const right = Math.max(1, values.length - 1);
+  const points = values.map((value, i) => `${i},${100 - (100 * value) / (peak || 1)}`).join(" ");
+  const picture = svg("svg", { viewBox: `0 0 ${right} 100`, preserveAspectRatio: "none", "aria-hidden": "true" });
+  picture.append(svg("polygon", { points: `0,100 ${points} ${right},100` }), svg("polyline", { points }));
   return element("section", "card",
     element("small", "", title),
     element("strong", "", format(values.at(-1) ?? 0)),
     picture,
-    element("small", "", `Peak in 2 min: ${format(peak)}`));
+    element("small", "", `Peak in ${age(values.length * 1000)}: ${format(peak)}`));
 }
 
 function drawPlots(history) {
@@ -167,11 +163,12 @@ function nodeRole(node) {
 }
 
 function drawNodes(nodes) {
+  const lag = (node) => (["leader", "none"].includes(node.role) || !(node.up || node.lag) ? NONE : number(node.lag));
   const share = (part, whole) => (whole ? `${size(part)} of ${size(whole)}` : NONE);
   replace("nodes", ...table([
     ["Node", "", (node) => node.name],
     ["Role", "short", nodeRole],
-    ["Lag (entries)", "number", (node) => (["leader", "none"].includes(node.role) ? NONE : number(node.lag))],
+    ["Lag (entries)", "number", lag],
     ["Sync time", "number", (node) => milliseconds(node.sync_ns)],
     ["Free disk", "number", (node) => share(node.disk_free, node.disk_bytes)],
     ["Memory budget", "number", (node) => share(node.budget_used, node.budget_bytes)],

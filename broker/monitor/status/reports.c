@@ -17,6 +17,7 @@
 
 #define LEVEL_REPORTS 4
 #define PEERS_MAX 64
+#define TICKS_PER_S (NS_PER_S / VITALS_SAMPLE_NS)
 #define FRESH_NS (5 * NS_PER_S)
 /* A slower round trip means that a loop stalled, and tells nothing about the clocks. */
 #define RTT_NS_MAX NS_PER_S
@@ -34,6 +35,7 @@ struct reports {
     size_t peer_count;
     struct report_sample history[REPORTS_HISTORY]; /* A ring. */
     size_t history_count;
+    struct report_sample second; /* Sums of the ticks of the current second. */
 };
 
 static const struct report *find(const struct reports *r, node_id id)
@@ -133,25 +135,30 @@ static void add_to_sample(struct report_sample *s, const uint64_t *figures)
     if (figures[VITAL_SYNC_NS] > s->sync_ns) s->sync_ns = figures[VITAL_SYNC_NS];
 }
 
+static void end_second(struct reports *r)
+{
+    r->second.in_rate /= TICKS_PER_S;
+    r->second.out_rate /= TICKS_PER_S;
+    r->history[r->history_count++ % REPORTS_HISTORY] = r->second;
+    r->second = (struct report_sample){0};
+}
+
 static void tick(struct env_timer *t)
 {
     struct reports *r = CONTAINER_OF(t, struct reports, timer);
     const struct broker_parts *parts = r->m->parts;
-    struct report_sample sample = {0};
     struct cluster_peer *p = NULL;
     vitals_sample(r->m->vitals);
-    add_to_sample(&sample, vitals_figures(r->m->vitals));
+    add_to_sample(&r->second, vitals_figures(r->m->vitals));
     if (parts->group != NULL) r->commits[r->ticks % COMMITS_KEPT] = group_committed(parts->group);
     r->ticks++;
     while (parts->cluster != NULL && (p = cluster_peer_next(parts->cluster, p)) != NULL) {
         if (!p->up || p->level < LEVEL_REPORTS) continue;
         const struct report *report = reports_of(r, p->id);
-        if (report != NULL) add_to_sample(&sample, report->figures);
+        if (report != NULL) add_to_sample(&r->second, report->figures);
         send_report(r, p->id);
     }
-    if (r->ticks % (NS_PER_S / VITALS_SAMPLE_NS) == 0) {
-        r->history[r->history_count++ % REPORTS_HISTORY] = sample;
-    }
+    if (r->ticks % TICKS_PER_S == 0) end_second(r);
     env_timer_start(t, VITALS_SAMPLE_NS);
 }
 

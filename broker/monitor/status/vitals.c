@@ -202,6 +202,11 @@ static void sample_jetstream(struct vitals *v, struct mono now)
     sample_syncs(v, p->group, now);
 }
 
+static uint64_t per_second(uint64_t count, uint64_t elapsed_ms)
+{
+    return (count * 1000 + elapsed_ms / 2) / elapsed_ms;
+}
+
 static void sample_clients(struct vitals *v, struct mono now)
 {
     const struct listener *l = v->m->listener;
@@ -214,8 +219,8 @@ static void sample_clients(struct vitals *v, struct mono now)
     v->figures[VITAL_CONNECTIONS] = l->conn_count;
     v->figures[VITAL_SUBSCRIPTIONS] = subscriptions;
     if (elapsed_ms == 0) return;
-    v->figures[VITAL_IN_RATE] = (l->stats.in_msgs - v->in_msgs) * 1000 / elapsed_ms;
-    v->figures[VITAL_OUT_RATE] = (l->stats.out_msgs - v->out_msgs) * 1000 / elapsed_ms;
+    v->figures[VITAL_IN_RATE] = per_second(l->stats.in_msgs - v->in_msgs, elapsed_ms);
+    v->figures[VITAL_OUT_RATE] = per_second(l->stats.out_msgs - v->out_msgs, elapsed_ms);
     v->in_msgs = l->stats.in_msgs;
     v->out_msgs = l->stats.out_msgs;
     v->sampled = now;
