@@ -1,0 +1,157 @@
+# Written by tests/integration/monitoring_docs.py from broker/monitor/status/findings.c.
+groups:
+  - name: gannet
+    rules:
+      - alert: GannetUnreachable
+        expr: up == 0 and on (job, instance) max_over_time(nats_gannet_build_info[1d])
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A node does not answer scrapes"
+          description: "{{ $labels.instance }} is stopped or unreachable. If all nodes are, no other alert can fire."
+          action: "Start the node, or repair the network between it and Prometheus."
+      - alert: GannetNoQuorum
+        expr: min by (job, namespace) (nats_gannet_condition{condition="no_quorum"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No quorum"
+          description: "A majority of the voters is down or unreachable, so there is no leader. JetStream neither stores nor delivers messages. `gannet doctor` and the status page give the details."
+          action: "Start the missing nodes or repair the network between them. If most nodes are lost for good, see `gannet salvage --help`."
+      - alert: GannetDiskFull
+        expr: max by (job, namespace) (nats_gannet_condition{condition="disk_full"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Disks are full"
+          description: "Free space is below the reserve on a majority of the voters. Publishes are refused. `gannet doctor` and the status page give the details."
+          action: "Enlarge the volumes, or purge or delete streams. Publishing resumes by itself."
+      - alert: GannetNodeDown
+        expr: max by (job, namespace) (nats_gannet_condition{condition="node_down"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node is down"
+          description: "A member of the cluster is stopped or unreachable. The cluster tolerates one failure less. `gannet doctor` and the status page give the details."
+          action: "Start the node or repair its network. Remove a node that is gone for good with `nats server cluster peer-remove`."
+      - alert: GannetVoterCount
+        expr: max by (job, namespace) (nats_gannet_condition{condition="voter_count"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Even or too few voters"
+          description: "With fewer than three voters the cluster survives no failure. Four voters survive no more failures than three. `gannet doctor` and the status page give the details."
+          action: "Run three or five nodes with JetStream."
+      - alert: GannetFollowerLags
+        expr: max by (job, namespace) (nats_gannet_condition{condition="follower_lags"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A follower lags"
+          description: "A follower lacks more than 1,023 committed entries, or one that is older than two seconds. Its clients wait, and it cannot take over as leader. `gannet doctor` and the status page give the details."
+          action: "After a restart, wait until it has caught up. Otherwise check its disk, CPU and network."
+      - alert: GannetDiskSlow
+        expr: max by (job, namespace) (nats_gannet_condition{condition="disk_slow"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A disk is slow"
+          description: "Syncs of the Raft log take longer than 100 ms. Every publish waits for a sync on a majority of the nodes. `gannet doctor` and the status page give the details."
+          action: "Check the volume's latency and what else uses it, or move the store to a faster disk."
+      - alert: GannetDiskFilling
+        expr: max by (job, namespace) (nats_gannet_condition{condition="disk_filling"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A disk is filling up"
+          description: "Less than a tenth of the store's volume, and less than 10 GiB, is free (a quarter, on a volume below 1 GiB). By default publishes are refused at half of that. `gannet doctor` and the status page give the details."
+          action: "Enlarge the volume, set limits on streams, or delete data."
+      - alert: GannetClockWrong
+        expr: max by (job, namespace) (nats_gannet_condition{condition="clock_wrong"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A clock is wrong"
+          description: "A node's clock differs by more than two seconds from that of most nodes. Messages get the majority's time, but certificates and credentials are checked by the node's own. `gannet doctor` and the status page give the details."
+          action: "Check time synchronization (NTP) on that machine."
+      - alert: GannetCertificateExpires
+        expr: max by (job, namespace) (nats_gannet_condition{condition="certificate_expires"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A certificate expires"
+          description: "A TLS certificate has expired or expires within 14 days. Clients and peers reject an expired one. `gannet doctor` and the status page give the details."
+          action: "Replace the certificate's files. The node loads them without a restart."
+      - alert: GannetClusterPortOpen
+        expr: max by (job, namespace) (nats_gannet_condition{condition="cluster_port_open"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster port is open"
+          description: "The cluster port asks for neither a password nor a certificate. Anyone who reaches it can join the cluster and read all data. `gannet doctor` and the status page give the details."
+          action: "Set a cluster user and password, or cluster TLS, on all nodes."
+      - alert: GannetMixedVersions
+        expr: max by (job, namespace) (nats_gannet_condition{condition="mixed_versions"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes run different versions"
+          description: "An upgrade is under way or was not finished. New features stay off until all nodes support them. `gannet doctor` and the status page give the details."
+          action: "Upgrade the remaining nodes, one at a time."
+      - alert: GannetQuarantinedData
+        expr: max by (job, namespace) (nats_gannet_condition{condition="quarantined_data"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Quarantined data"
+          description: "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory. `gannet doctor` and the status page give the details."
+          action: "Find the cause in the node's log and check the disk. Delete the directory once the node is current."
+      - alert: GannetConsumerBlocked
+        expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_blocked"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer is blocked"
+          description: "The consumer has max_ack_pending unacknowledged messages and has acknowledged none for three seconds, so it receives no new ones. `gannet doctor` and the status page give the details."
+          action: "Check why the application does not acknowledge. If it is only slow, raise max_ack_pending."
+      - alert: GannetConsumerUnattended
+        expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_unattended"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer has no subscriber"
+          description: "Messages wait for the consumer, but no client subscribes to it or has pulled from it for ten seconds. `gannet doctor` and the status page give the details."
+          action: "Start the application, or delete the consumer if it is no longer used."
+      - alert: GannetStreamUnlimited
+        expr: max by (job, namespace) (nats_gannet_condition{condition="stream_unlimited"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A stream grows without a limit"
+          description: "The stream has no limit on age, size or messages, and holds over 10,000 messages or 100 MiB. It grows until the disk is full. ocis creates main-queue like this. `gannet doctor` and the status page give the details."
+          action: "Set a limit, for example with `nats stream edit NAME --max-age 7d`."
+      - alert: GannetNoRecentBackup
+        expr: max by (job, namespace) (nats_gannet_condition{condition="no_recent_backup"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "No recent backup"
+          description: "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake. `gannet doctor` and the status page give the details."
+          action: "Run `gannet backup` on a schedule."

@@ -1,0 +1,1 @@
+../helm/gannet/files/alerts.yml
