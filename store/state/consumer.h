@@ -128,6 +128,9 @@ NODISCARD int consumer_config_decode(struct text json,
                                      struct consumer_config *out,
                                      struct config_error *error);
 NODISCARD int consumer_config_read(struct text json, struct consumer_config *out);
+/* Applies the rules that released versions lack to a client's request. Apply can't: it must accept
+ * what those versions have proposed. */
+NODISCARD int consumer_config_admit(const struct consumer_config *c, struct config_error *error);
 /* Returns the feature level that every node must speak to accept this config. */
 uint8_t consumer_config_level(const struct consumer_config *c);
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key);

@@ -62,7 +62,7 @@ static const struct field consumer_rows[] = {
     {"idle_heartbeat",     FIELD_I64,      AT(idle_heartbeat_ns), .flags = FIELD_OMIT | FIELD_CONST, .text = "heart beats can not be updated"},
     {"inactive_threshold", FIELD_I64,      AT(inactive_threshold_ns), .flags = FIELD_OMIT},
     {"num_replicas",       FIELD_I64,      AT(num_replicas), .flags = 0},
-    {"mem_storage",        FIELD_BOOL,     AT(mem_storage), .flags = FIELD_OMIT | FIELD_CONST, .text = "storage can not be updated"},
+    {"mem_storage",        FIELD_BOOL,     AT(mem_storage), .flags = FIELD_OMIT | FIELD_CONST, .text = "storage type can not be updated"},
     {"direct",             FIELD_BOOL,     AT(direct), .flags = FIELD_OMIT},
     {"sourcing",           FIELD_REFUSED,  .text = "consumers of mirrors and sources are not supported by this server"},
     {"metadata",           FIELD_METADATA, AT(metadata), .flags = FIELD_OMIT},
@@ -196,7 +196,7 @@ static bool group_bad(const struct consumer_config *c, const struct stream_confi
 }
 RULE(filters_many, c->filter_count > FILTERS_MAX)
 RULE(group_missing, c->priority_policy != PRIORITY_NONE && c->priority_group_count == 0)
-RULE(group_push, PUSH && (c->priority_policy != PRIORITY_NONE || c->priority_group_count != 0))
+RULE(group_push, PUSH && c->priority_policy != PRIORITY_NONE)
 RULE(group_without_policy, c->priority_policy == PRIORITY_NONE && c->priority_group_count != 0)
 RULE(pin_without_policy, c->priority_policy == PRIORITY_NONE && c->priority_timeout_ns != 0)
 RULE(name_missing, consumer_config_name(c).bytes == 0)
@@ -250,14 +250,14 @@ static const struct consumer_rule {
     {name_missing,         JS_CONSUMER_CREATE, "consumer name is required"},
     {name_separator,       JS_CONSUMER_NAME_CONTAINS_PATH_SEPARATORS, ""},
     {name_long,            JS_CONSUMER_NAME_TOO_LONG, "255"},
-    {name_bad,             JS_CONSUMER_BAD_DURABLE_NAME, ""},
+    {name_bad,             JS_STREAM_INVALID_CONFIG, "consumer name can not contain '.', '*', '>', '\\', '/'"},
     {name_differs,         JS_CONSUMER_CREATE_DURABLE_AND_NAME_MISMATCH, ""},
     {flow_pull,            JS_CONSUMER_ACK_FC_REQUIRES_PUSH, ""},
     {flow_pending,         JS_CONSUMER_ACK_FC_REQUIRES_MAX_ACK_PENDING, ""},
     {flow_wait,            JS_CONSUMER_ACK_FC_REQUIRES_NO_ACK_WAIT, ""},
     {flow_max_deliver,     JS_CONSUMER_ACK_FC_REQUIRES_NO_MAX_DELIVER, ""},
-    {ack_wait_negative,    JS_CONSUMER_ACK_WAIT_NEGATIVE, ""},
     {backoff_negative,     JS_CONSUMER_BACK_OFF_NEGATIVE, ""},
+    {ack_wait_negative,    JS_CONSUMER_ACK_WAIT_NEGATIVE, ""},
     {replicas_negative,    JS_REPLICAS_COUNT_CANNOT_BE_NEGATIVE, ""},
     {replicas_many,        JS_CONSUMER_REPLICAS_EXCEEDS_STREAM, ""},
     {replicas_differ,      JS_CONSUMER_REPLICAS_SHOULD_MATCH_STREAM, ""},
@@ -279,10 +279,10 @@ static const struct consumer_rule {
     {filters_both,         JS_CONSUMER_DUPLICATE_FILTER_SUBJECTS, ""},
     {filter_empty,         JS_CONSUMER_EMPTY_FILTER, ""},
     {filters_many,         JS_CONSUMER_CREATE, "consumer has too many filter subjects, maximum allowed is 5000"},
-    {filter_invalid,       JS_CONSUMER_CREATE, "consumer filter subject is not valid"},
+    {filter_invalid,       JS_STREAM_INVALID_CONFIG, "invalid subject"},
     {filters_overlap,      JS_CONSUMER_OVERLAPPING_SUBJECT_FILTERS, ""},
     {flow_needs_heartbeat, JS_CONSUMER_WITH_FLOW_CONTROL_NEEDS_HEARTBEATS, ""},
-    {metadata_long,        JS_CONSUMER_METADATA_LENGTH, "131072"},
+    {metadata_long,        JS_CONSUMER_METADATA_LENGTH, "128KB"},
     {group_push,           JS_CONSUMER_PUSH_WITH_PRIORITY_GROUP, ""},
     {group_missing,        JS_CONSUMER_PRIORITY_POLICY_WITHOUT_GROUP, ""},
     {group_empty,          JS_CONSUMER_EMPTY_GROUP_NAME, ""},
@@ -399,6 +399,27 @@ int consumer_config_decode(struct text json,
     }
     if (rc != 0) consumer_config_free(out);
     return rc;
+}
+
+/* A delivery to one of these subjects would act as a request, an ack or an advisory. */
+static bool deliver_reserved(struct text subject)
+{
+    static const char *const reserved[] = {"$JS.API.>",      "$JS.*.API.>", "$JS.ACK.>", "$JS.FC.>",
+                                           "$JS.SNAPSHOT.>", "$JS.EVENT.>", "_R_.>"};
+    for (size_t i = 0; i < ARRAY_COUNT(reserved); i++) {
+        if (subject_match(text_of(reserved[i]), subject)) return true;
+    }
+    return false;
+}
+
+int consumer_config_admit(const struct consumer_config *c, struct config_error *error)
+{
+    if (PUSH && deliver_reserved(c->deliver_subject))
+        return fields_fail_code(error, JS_CONSUMER_INVALID_DELIVER_SUBJECT, "");
+    if (c->rate_limit_bps < 0)
+        return fields_fail_code(error, JS_INVALID_JSON,
+                                "json: cannot unmarshal number into field rate_limit_bps");
+    return 0;
 }
 
 uint8_t consumer_config_level(const struct consumer_config *c)

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "store/base/arena.h"
 #include "store/base/err.h"
@@ -290,7 +289,7 @@ int fields_decode(const struct fields *t,
 static const struct field *named(const struct field *rows, const char *name)
 {
     for (const struct field *f = rows; f->name != NULL; f++) {
-        if (strcasecmp(f->name, name) == 0) return f;
+        if (strcmp(f->name, name) == 0) return f;
     }
     return NULL;
 }

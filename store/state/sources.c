@@ -269,6 +269,9 @@ static void former_resume(struct stream *s, struct source_apply *source)
 static bool source_continue(struct source_apply *source, struct source_apply *old, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        bool named = source->consumer.bytes != 0 && old[i].consumer.bytes != 0;
+        if (named && full_rules(source->stream) && !text_equal(source->consumer, old[i].consumer))
+            continue;
         if (!stream_rules_same(source->config, old[i].config)) continue;
         source->origin = old[i].origin;
         source->seq = old[i].seq;

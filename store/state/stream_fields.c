@@ -273,7 +273,7 @@ static int check_subjects(const struct stream_config *c, struct config_error *er
             return fields_fail(error, JS_STREAM_INVALID_CONFIG, "invalid subject");
         int rc = check_reserved(c, a, error);
         if (rc != 0) return rc;
-        if (overlap && i == which) return overlap_fails(a, c->subjects[before], error);
+        if (overlap && i == which) return overlap_fails(c->subjects[before], a, error);
     }
     return 0;
 }

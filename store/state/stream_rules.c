@@ -230,7 +230,7 @@ uint64_t stream_rules_identity(const struct stream_source *s)
 {
     uint64_t hash = hash_text(s->external_count, s->name);
     if (s->external_count != 0) hash = hash_text(hash, s->external->api);
-    hash = hash_text(hash, s->filter_subject);
+    hash = hash_text(hash_text(hash, s->consumer), s->filter_subject);
     for (size_t i = 0; i < s->transform_count; i++) {
         hash = hash_text(hash_text(hash, s->transforms[i].src), s->transforms[i].dest);
     }
@@ -250,26 +250,76 @@ bool stream_rules_round(const struct stream_config *c, const struct stream_sourc
 
 static int pointed_order(const void *a, const void *b)
 {
-    return source_order(*(const struct stream_source *const *)a,
-                        *(const struct stream_source *const *)b);
+    const struct stream_source *x = *(const struct stream_source *const *)a;
+    const struct stream_source *y = *(const struct stream_source *const *)b;
+    int order = source_order(x, y);
+    return order != 0 ? order : text_order(x->consumer, y->consumer);
 }
 
-/* Sorted, twins are neighbours: there may be thousands of sources. */
-static bool sources_twice(const struct stream_config *c)
+typedef bool source_pair_test(const struct stream_config *c,
+                              const struct stream_source *a,
+                              const struct stream_source *b);
+
+/* Sorts the sources and tests each pair of neighbours: there may be thousands of sources. */
+static bool any_neighbours(const struct stream_config *c,
+                           int (*order)(const void *a, const void *b),
+                           source_pair_test *test)
 {
     const struct stream_source **all = check_alloc((c->source_count + 1) * sizeof(void *));
-    bool twice = false;
+    bool found = false;
     for (size_t i = 0; i < c->source_count; i++)
         all[i] = &c->sources[i];
-    qsort(all, c->source_count, sizeof(void *), pointed_order);
-    for (size_t i = 1; i < c->source_count && !twice; i++) {
-        /* Counters know their sources by name. */
-        bool mixed = c->allow_msg_counter && text_equal(all[i - 1]->name, all[i]->name) &&
-                     !same_stream(all[i - 1], all[i]);
-        twice = mixed || stream_rules_same(all[i - 1], all[i]);
-    }
+    qsort(all, c->source_count, sizeof(void *), order);
+    for (size_t i = 1; i < c->source_count && !found; i++)
+        found = test(c, all[i - 1], all[i]);
     free(all);
-    return twice;
+    return found;
+}
+
+static bool
+twins(const struct stream_config *c, const struct stream_source *a, const struct stream_source *b)
+{
+    (void)c;
+    return stream_rules_same(a, b);
+}
+
+/* Twins may differ in the consumers that they name. Counters know their sources by name. */
+static bool duplicates(const struct stream_config *c,
+                       const struct stream_source *a,
+                       const struct stream_source *b)
+{
+    if (c->allow_msg_counter && text_equal(a->name, b->name) && !same_stream(a, b)) return true;
+    bool named = a->consumer.bytes != 0 && b->consumer.bytes != 0;
+    return stream_rules_same(a, b) && (!named || text_equal(a->consumer, b->consumer));
+}
+
+static int consumer_order(const void *a, const void *b)
+{
+    const struct stream_source *x = *(const struct stream_source *const *)a;
+    const struct stream_source *y = *(const struct stream_source *const *)b;
+    int order = text_order(x->name, y->name);
+    return order != 0 ? order : text_order(x->consumer, y->consumer);
+}
+
+static bool share_consumer(const struct stream_config *c,
+                           const struct stream_source *a,
+                           const struct stream_source *b)
+{
+    (void)c;
+    return a->consumer.bytes != 0 && same_stream(a, b) && text_equal(a->consumer, b->consumer);
+}
+
+int stream_rules_admit(const struct stream_config *c, struct config_error *error)
+{
+    const struct stream_source *all = c->mirror_count != 0 ? c->mirror : c->sources;
+    for (size_t i = 0; i < c->mirror_count + c->source_count; i++) {
+        struct text prefix = all[i].external_count != 0 ? all[i].external->deliver : (struct text){0};
+        if (prefix.bytes != 0 && !fields_subject_valid(prefix))
+            return fields_fail(error, JS_STREAM_INVALID_EXTERNAL_DELIVERY_SUBJ, "%.*s",
+                               (int)prefix.bytes, prefix.at);
+    }
+    if (!any_neighbours(c, consumer_order, share_consumer)) return 0;
+    return fields_fail_code(error, JS_SOURCE_DURABLE_CONSUMER_DUPLICATE_DETECTED, "");
 }
 
 static int check_sources(const struct stream_config *c, struct config_error *error)
@@ -280,7 +330,8 @@ static int check_sources(const struct stream_config *c, struct config_error *err
         int rc = check_origin(&c->sources[i], &source_codes, error);
         if (rc != 0) return rc;
     }
-    return sources_twice(c) ? fields_fail_code(error, JS_SOURCE_DUPLICATE_DETECTED, "") : 0;
+    if (!any_neighbours(c, pointed_order, duplicates)) return 0;
+    return fields_fail_code(error, JS_SOURCE_DUPLICATE_DETECTED, "");
 }
 
 /* Where a subject could come back in: what is republished would be stored and republished again. */
@@ -323,6 +374,7 @@ uint8_t stream_rules_level(const struct stream_config *c)
     const struct stream_source *all = c->mirror_count != 0 ? c->mirror : c->sources;
     uint8_t level = 1;
     if (c->subject_count != 0 && c->duplicate_window_ns == 0) return LEVEL_SOURCES;
+    if (any_neighbours(c, pointed_order, twins)) return LEVEL_SOURCES;
     for (size_t i = 0; i < c->mirror_count + c->source_count; i++) {
         if (transform_filters(&all[i], fields_filters_overlap)) return LEVEL_SOURCES;
         if (all[i].external_count != 0) level = LEVEL_EXTERNAL;

@@ -8,7 +8,11 @@
 NODISCARD int stream_rules_check(const struct stream_config *c, struct config_error *error);
 /* Do both bring the same messages under the same subjects? Where they start may differ. */
 bool stream_rules_same(const struct stream_source *a, const struct stream_source *b);
-/* Returns a hash of the fields that stream_rules_same compares. It is stored, so it can't change. */
+/* Applies the rules that released versions lack to a client's request. Apply can't: it must accept
+ * what those versions have proposed. */
+NODISCARD int stream_rules_admit(const struct stream_config *c, struct config_error *error);
+/* Returns a hash of the fields that stream_rules_same compares, and of the consumer. It is stored,
+ * so it must not change. */
 uint64_t stream_rules_identity(const struct stream_source *s);
 /* The named consumer of a mirror or source, in room for both texts. False: none, or malformed. */
 bool stream_rules_consumer(const struct stream_source *s,
