@@ -149,6 +149,7 @@ static void finish_command(struct apply *a, uint8_t type)
         r->count,
     };
     s->digest = digest_add(s->digest, outcome, ARRAY_COUNT(outcome));
+    if (s->terminations.bytes != 0) apply_remove_report(s);
     WATCH_ORIGIN(s, result, r);
     if (a->stream != 0) tell_removed(s, state_stream_by_id(s, a->stream));
 }
@@ -207,6 +208,7 @@ void apply_command(struct state *s, struct slice payload, uint8_t type, struct r
         bulk_allow_command(s);
         s->removal = 0;
         s->deferred = false;
+        s->purging = type == COMMAND_STREAM_PURGE || type == COMMAND_PURGE_ON;
         commands[type].run(&a, fields);
         a.result.removal = s->removal;
         a.result.deferred = s->deferred;

@@ -114,6 +114,8 @@ struct state {
     size_t items_max;
     char detail[512]; /* of the result at hand */
     uint64_t deadlines_changed; /* TTLs that were added or expired since the last flush. */
+    struct writer terminations; /* apply_remove_report */
+    bool purging;     /* the command at hand is a purge */
     bool flushing;
     void (*flush_done)(void *ctx, struct store_at at);
     void *flush_ctx;
@@ -148,6 +150,8 @@ void apply_counted(struct stream *s, uint64_t bytes_before, uint64_t bytes_after
 /* ---- apply_remove.c: messages that leave a stream ---- */
 /* False: it wasn't there. subject NULL: read when a consumer needs it. */
 bool apply_remove(struct stream *s, stream_seq seq, const struct text *subject);
+/* Tells the watcher which pending messages the command has removed. */
+void apply_remove_report(struct state *s);
 /* All below seq; how many. */
 uint64_t apply_remove_below(struct stream *s, stream_seq seq);
 /* All that matches the filter in [*from, below), at most max and while the allowance lasts

@@ -385,8 +385,7 @@ static void deliver(struct apply *a,
     a->result.seq = c->delivered.cseq;
     struct state_delivery d = {command.target, command.request, s->items, count};
     if (count > 0) WATCH(s, delivered, c, &d);
-    if (c->config.ack_policy != ACK_POLICY_NONE || c->stream->config.retention == RETENTION_LIMITS)
-        return;
+    if (consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS) return;
     for (size_t i = again; i < count; i++) /* delivered is as good as acked */
         retention_release(c->stream, s->items[i].sseq);
 }

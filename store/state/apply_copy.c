@@ -76,6 +76,17 @@ static void put_source_line(struct writer *w, const struct copy *c, const struct
  * is the line of an earlier one. */
 static const char *const copy_drops[] = {SOURCE_HEADER ":", "Nats-Expected-", "Nats-Batch-", NULL};
 
+static void lengthen_ttl(const struct stream *s, struct writer *header)
+{
+    int64_t ttl_ns = stream_config_longer_ttl(&s->config, header_ttl(writer_all(header)));
+    if (ttl_ns == 0) return;
+    struct writer longer;
+    writer_init(&longer, header->bytes + 32);
+    header_put_with_ttl(&longer, writer_all(header), ttl_ns);
+    writer_free(header);
+    *header = longer;
+}
+
 /* Header and body in bytes of their own. */
 static struct slice copy_bytes(const struct copy *c, const struct store_msg *m, size_t *header)
 {
@@ -93,6 +104,7 @@ static struct slice copy_bytes(const struct copy *c, const struct store_msg *m, 
         if (memcmp(w.base + w.bytes - 4, "\r\n\r\n", 4) == 0) w.bytes -= 2;
         put_source_line(&w, c, m);
     }
+    if (c->full_rules && c->to->config.subject_delete_marker_ttl_ns > 0) lengthen_ttl(c->to, &w);
     *header = w.bytes;
     writer_put(&w, m->body.at, m->body.bytes);
     return writer_take(&w);

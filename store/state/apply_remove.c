@@ -5,6 +5,7 @@
 
 #include "store/base/bug.h"
 #include "store/base/err.h"
+#include "store/state/pending.h"
 
 #define SCAN_MAX 4096
 
@@ -35,17 +36,52 @@ static bool subject_needed(struct stream *s, stream_seq seq)
     return false;
 }
 
+struct termination {
+    uint32_t consumer, deliveries;
+    stream_seq sseq;
+    uint64_t cseq;
+};
+
+/* Notes a pending message that a limit or a delete request removes. The watcher is notified after
+ * the command, because it may use the consumer index that the caller is walking. */
+static void terminate(struct consumer *c, const struct consumer_pending *p)
+{
+    struct state *state = c->stream->state;
+    if (p == NULL || state->purging || c->config.ack_policy == ACK_POLICY_NONE) return;
+    struct termination t = {c->id, p->deliveries, p->sseq, p->first_cseq};
+    writer_put(&state->terminations, &t, sizeof t);
+}
+
+void apply_remove_report(struct state *s)
+{
+    for (size_t at = 0; at < s->terminations.bytes; at += sizeof(struct termination)) {
+        struct termination t;
+        memcpy(&t, s->terminations.base + at, sizeof t);
+        struct consumer *c = state_consumer_by_id(s, t.consumer);
+        if (c == NULL) continue;
+        WATCH(s, terminated, c, t.sseq, t.cseq, t.deliveries,
+              TEXT("Unacknowledged message was deleted"));
+    }
+    s->terminations.bytes = 0;
+}
+
+static void tell_one(struct consumer *c, stream_seq seq, struct text subject)
+{
+    if (c->pending_count != 0) terminate(c, consumer_find(c, seq));
+    if (consumer_removed(c, seq, subject)) apply_dirty_consumer(c);
+}
+
 static void tell(struct stream *s, stream_seq seq, struct text subject)
 {
     const struct audience *a = &s->apply->audience;
     if (audience_find(s, subject)) {
         for (size_t i = 0; i < a->found_count; i++)
-            if (consumer_removed(a->found[i], seq, subject)) apply_dirty_consumer(a->found[i]);
+            tell_one(a->found[i], seq, subject);
         return;
     }
     FOREACH_CONSUMER(c, s, true)
     {
-        if (consumer_removed(c, seq, subject)) apply_dirty_consumer(c);
+        tell_one(c, seq, subject);
     }
 }
 
@@ -123,6 +159,10 @@ uint64_t apply_remove_below(struct stream *s, stream_seq seq)
     {
         bool waited = all && c->num_pending > 0 && !BUG_PURGE_NOT_COUNTED;
         if (waited) c->num_pending = 0;
+        PENDING_FOREACH (p, c) {
+            if (p->sseq >= seq) break;
+            terminate(c, p);
+        }
         if (consumer_removed_upto(c, seq - 1) || waited) apply_dirty_consumer(c);
     }
     s->apply->removed = true;

@@ -492,6 +492,13 @@ static void pass_list(struct consumer *c)
     c->last_count = c->last_at = 0;
 }
 
+bool consumer_tracks(const struct consumer *c)
+{
+    if (c->config.ack_policy != ACK_POLICY_NONE) return true;
+    return !c->local && c->config.deliver_subject.bytes == 0 &&
+           state_level(c->stream->state) >= LEVEL_CONSUMERS;
+}
+
 uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
 {
     CHECK(sseq > c->delivered.sseq);
@@ -500,7 +507,7 @@ uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
     c->delivered.last_ns = now_ns;
     if (c->num_pending > 0) c->num_pending--;
     pass_list(c);
-    if (c->config.ack_policy == ACK_POLICY_NONE) {
+    if (!consumer_tracks(c)) {
         c->ack_floor = c->delivered;
         return c->delivered.cseq;
     }
@@ -520,8 +527,8 @@ void consumer_skip(struct consumer *c, stream_seq to)
 {
     if (to <= c->delivered.sseq) return;
     c->delivered.sseq = to;
-    bool acks = c->config.ack_policy != ACK_POLICY_NONE;
-    if (!acks && state_level(c->stream->state) >= LEVEL_CONSUMERS) c->ack_floor.sseq = to;
+    if (c->config.ack_policy == ACK_POLICY_NONE && state_level(c->stream->state) >= LEVEL_CONSUMERS)
+        consumer_move_floor(c);
     pass_list(c);
 }
 

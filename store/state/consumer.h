@@ -131,6 +131,8 @@ NODISCARD int consumer_config_read(struct text json, struct consumer_config *out
 /* Applies the rules that released versions lack to a client's request. Apply can't: it must accept
  * what those versions have proposed. */
 NODISCARD int consumer_config_admit(const struct consumer_config *c, struct config_error *error);
+/* Checks the length and the characters of the name of a priority group. */
+bool consumer_group_valid(struct text group);
 /* Returns the feature level that every node must speak to accept this config. */
 uint8_t consumer_config_level(const struct consumer_config *c);
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key);
@@ -195,8 +197,11 @@ NODISCARD int consumer_next(struct consumer *c,
                             struct store_cursor *cursor,
                             stream_seq *scanned,
                             struct store_msg *out);
-/* Records a first delivery; with ack none nothing becomes pending. Returns its consumer sequence.
- */
+/* Returns true if a delivery makes a message pending. That holds for every consumer with acks, and
+ * for a replicated pull consumer without: the sending node acks for its client, or takes the
+ * message back if the request has ended meanwhile. */
+bool consumer_tracks(const struct consumer *c);
+/* Records a first delivery and returns its consumer sequence. */
 uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns);
 /* What lies up to `to` is passed over: nothing of it matches, or it is gone. */
 void consumer_skip(struct consumer *c, stream_seq to);

@@ -178,19 +178,22 @@ static bool group_empty(const struct consumer_config *c, const struct stream_con
     }
     return false;
 }
-static bool group_bad(const struct consumer_config *c, const struct stream_config *s)
+bool consumer_group_valid(struct text group)
 {
     static const char more[] = "-_/=";
+    for (size_t k = 0; k < group.bytes; k++) {
+        char at = group.at[k];
+        bool letter = (at >= 'a' && at <= 'z') || (at >= 'A' && at <= 'Z');
+        if (!letter && !(at >= '0' && at <= '9') && memchr(more, at, sizeof more - 1) == NULL)
+            return false;
+    }
+    return group.bytes <= GROUP_BYTES_MAX;
+}
+static bool group_bad(const struct consumer_config *c, const struct stream_config *s)
+{
     (void)s;
     for (size_t i = 0; i < c->priority_group_count; i++) {
-        struct text group = c->priority_groups[i];
-        if (group.bytes > GROUP_BYTES_MAX) return true;
-        for (size_t k = 0; k < group.bytes; k++) {
-            char at = group.at[k];
-            bool letter = (at >= 'a' && at <= 'z') || (at >= 'A' && at <= 'Z');
-            if (!letter && !(at >= '0' && at <= '9') && memchr(more, at, sizeof more - 1) == NULL)
-                return true;
-        }
+        if (!consumer_group_valid(c->priority_groups[i])) return true;
     }
     return false;
 }
@@ -289,8 +292,6 @@ static const struct consumer_rule {
     {group_bad,            JS_CONSUMER_INVALID_GROUP_NAME, ""},
     {group_without_policy, JS_CONSUMER_PRIORITY_GROUP_WITH_POLICY_NONE, ""},
     {pin_without_policy,   JS_CONSUMER_PINNED_TTL_WITHOUT_PRIORITY_POLICY_NONE, ""},
-    {queue_explicit,       JS_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK, ""},
-    {queue_all,            JS_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL, ""},
     /* clang-format on */
 };
 
@@ -364,7 +365,11 @@ check(const struct consumer_config *c, const struct stream_config *s, struct con
     }
     int rc = check_policy(c, error);
     if (rc == 0) rc = check_sampling(c, error);
-    return rc == 0 ? check_stream_limits(c, s, error) : rc;
+    if (rc == 0) rc = check_stream_limits(c, s, error);
+    if (rc != 0) return rc;
+    if (queue_explicit(c, s))
+        return fields_fail_code(error, JS_CONSUMER_WQ_REQUIRES_EXPLICIT_ACK, "");
+    return queue_all(c, s) ? fields_fail_code(error, JS_CONSUMER_WQ_CONSUMER_NOT_DELIVER_ALL, "") : 0;
 }
 
 int consumer_config_read(struct text json, struct consumer_config *out)

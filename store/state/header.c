@@ -1,5 +1,7 @@
 #include "store/state/header.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -65,6 +67,16 @@ void header_put_without(struct writer *w, struct text header, const char *const 
         if (!header_begins(line, prefixes)) writer_put(w, line.at, line.bytes);
     }
     writer_put(w, "\r\n", 2);
+}
+
+void header_put_with_ttl(struct writer *w, struct text header, int64_t ttl_ns)
+{
+    static const char *const drops[] = {"Nats-TTL:", NULL};
+    char line[64];
+    int n = snprintf(line, sizeof line, "Nats-TTL: %" PRId64 "\r\n\r\n", ttl_ns / (int64_t)NS_PER_S);
+    header_put_without(w, header, drops);
+    w->bytes -= 2; /* the blank line */
+    writer_put(w, line, (size_t)n);
 }
 
 static int64_t unit_of(struct text *t)

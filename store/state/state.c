@@ -38,6 +38,7 @@ int state_open(const struct state_options *o, struct state **out)
     list_init(&s->dirty_consumers);
     list_init(&s->dirty_origins);
     writer_init(&s->gone_rows, 0);
+    writer_init(&s->terminations, 0);
     int rc = rows_load(s);
     if (rc != 0) {
         state_close(s);
@@ -81,6 +82,7 @@ void state_close(struct state *s)
     map_free(&s->origins);
     expiry_queue_free(&s->due);
     writer_free(&s->gone_rows);
+    writer_free(&s->terminations);
     free(s->items);
     free(s);
 }

@@ -131,6 +131,10 @@ void stream_config_show(const struct stream_config *c,
 /* Gives a stream with subjects but no duplicate window the default window. Decoding does that
  * unless the stream has sources; before feature level 4 those streams got the window too. */
 void stream_config_default_window(struct stream_config *c);
+/* Returns the TTL that a message gets instead of its own, or 0 if it keeps that. A message lives at
+ * least as long as a delete marker: one that expired beside an older marker would leave none, and a
+ * watcher would miss its end. With one message per subject there is no older marker. */
+int64_t stream_config_longer_ttl(const struct stream_config *c, int64_t ttl_ns);
 /* What sealing implies; for an update whose config is sealed, before anything compares it. */
 void stream_config_seal(struct stream_config *c);
 bool stream_config_equal(const struct stream_config *a, const struct stream_config *b);

@@ -396,3 +396,9 @@ void stream_config_seal(struct stream_config *c)
     c->deny_purge = true;
     c->allow_rollup_hdrs = false;
 }
+
+int64_t stream_config_longer_ttl(const struct stream_config *c, int64_t ttl_ns)
+{
+    int64_t least = c->subject_delete_marker_ttl_ns / SECOND_NS * SECOND_NS;
+    return c->max_msgs_per_subject != 1 && ttl_ns > 0 && ttl_ns < least ? least : 0;
+}

@@ -114,7 +114,7 @@ static const struct refused {
     {LIMITS, "{}",                                   JS_CONSUMER_CREATE, NULL},
     {LIMITS, C(",\"deliver_policy\":\"some\""),      JS_INVALID_JSON, "invalid JSON: can not unmarshal \"some\""},
     {LIMITS, C(",\"ack_policy\":\"flow_control\""),  JS_CONSUMER_ACK_FC_REQUIRES_PUSH, NULL},
-    {LIMITS, "{\"name\":\"a.b\"}",                   JS_CONSUMER_BAD_DURABLE_NAME, "durable name can not contain '.', '*', '>'"},
+    {LIMITS, "{\"name\":\"a.b\"}",                   JS_STREAM_INVALID_CONFIG, "consumer name can not contain '.', '*', '>', '\\', '/'"},
     {LIMITS, "{\"name\":\"a/b\"}",                   JS_CONSUMER_NAME_CONTAINS_PATH_SEPARATORS, NULL},
     {LIMITS, "{\"name\":\"a\",\"durable_name\":\"b\"}", JS_CONSUMER_CREATE_DURABLE_AND_NAME_MISMATCH, NULL},
     {LIMITS, C(",\"ack_policy\":\"explicit\",\"ack_wait\":-1"), JS_CONSUMER_ACK_WAIT_NEGATIVE, NULL},

@@ -133,7 +133,7 @@ static const struct refused {
     {"{\"name\":\"S\",\"placement\":{\"preferred\":\"n1\"}}", JS_STREAM_INVALID_CONFIG, "preferred server not permitted in placement"},
     {"{\"name\":\"S\",\"subjects\":[\"a..b\"]}",    JS_STREAM_INVALID_CONFIG, "invalid subject"},
     {"{\"name\":\"S\",\"subjects\":[\"a\",\"a\"]}", JS_STREAM_INVALID_CONFIG, "duplicate subjects detected"},
-    {"{\"name\":\"S\",\"subjects\":[\"a.b\",\"a.*\"]}", JS_STREAM_INVALID_CONFIG, "subject \"a.*\" overlaps with \"a.b\""},
+    {"{\"name\":\"S\",\"subjects\":[\"a.b\",\"a.*\"]}", JS_STREAM_INVALID_CONFIG, "subject \"a.b\" overlaps with \"a.*\""},
     {"{\"name\":\"S\",\"subjects\":[\">\"]}",       JS_STREAM_INVALID_CONFIG, "capturing all subjects requires no-ack to be true"},
     {"{\"name\":\"S\",\"subjects\":[\"$JS.API.>\"]}", JS_STREAM_INVALID_CONFIG, "subjects that overlap with jetstream api require no-ack to be true"},
     {"{\"name\":\"S\",\"subjects\":[\"$SYS.>\"]}",  JS_STREAM_INVALID_CONFIG, "subjects that overlap with system api require no-ack to be true"},
