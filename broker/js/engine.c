@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/api/advisory_cluster.h"
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/reply_rescue.h"
@@ -90,8 +91,12 @@ static void engine_turn(struct env_defer *d)
     while ((at = list_pop_front(&e->dirty_acks)) != NULL)
         ack_flush(CONTAINER_OF(at, struct js_consumer, in_acks));
     turn_streams(e);
-    while ((at = list_pop_front(&e->dirty_consumers)) != NULL)
-        deliver_turn(CONTAINER_OF(at, struct js_consumer, dirty));
+    while ((at = list_pop_front(&e->dirty_consumers)) != NULL) {
+        struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, dirty);
+        if (jc->leader.elected) advisory_cluster_consumer(jc);
+        jc->leader.elected = false;
+        deliver_turn(jc);
+    }
     copy_turn(e);
     /* Not in the timer: one that is started anew from there runs again before any socket is read. */
     if (e->more_reads) engine_read_more(e);
@@ -208,6 +213,7 @@ static void on_stream_created(void *ctx, struct stream *s)
     stream_open(e, s);
     copy_changed(e, s);
     advisory_stream(e, s, "CREATED", "create");
+    if (s->config.num_replicas > 1) advisory_cluster_stream(s->engine);
 }
 static void on_stream_updated(void *ctx, struct stream *s)
 {
@@ -230,6 +236,8 @@ static void on_stream_deleted(void *ctx, struct stream *s)
     advisory_stream(e, s, "DELETED", "delete");
     stream_close(s->engine);
     copy_changed(e, s);
+    e->expiry_dirty = true; /* its origins may have kept messages for it */
+    engine_wake(e);
 }
 
 /* Of thousands of consumers only those are looked at that the message may be for. */
@@ -286,6 +294,9 @@ static void on_consumer_created(void *ctx, struct consumer *c)
     engine_consumer_new(e, c);
     e->expiry_dirty = true; /* it may have to be counted */
     advisory_consumer(e, c, "CREATED", "create");
+    if (c->stream->config.num_replicas > 1) advisory_cluster_consumer(c->engine);
+    if (e->leads && c->config.pause_until_ns > env_wall_ns(e->o.env)) advisory_pause(c->engine);
+    copy_wake(e); /* a source may name it */
 }
 static void on_consumer_updated(void *ctx, struct consumer *c)
 {
@@ -396,6 +407,7 @@ static void tick_timer(struct env_timer *t)
     ordered_tick(e);
     watchdog_check(e);
     copy_tick(e);
+    advisory_cluster_tick(e);
     env_timer_start(t, JS_TICK_NS);
 }
 
@@ -471,6 +483,7 @@ void engine_leadership(struct engine *e, node_id leader, bool self)
             clockwork_idle_arm(jc);
             if (self) redeliver_reset(jc);
             pin_lead(jc);
+            jc->leader.elected = gained;
             engine_consumer_dirty(jc);
         }
     }
@@ -479,6 +492,7 @@ void engine_leadership(struct engine *e, node_id leader, bool self)
     if (gained) {
         engine_accounts_limits(e);
         engine_frames_leads(e);
+        advisory_cluster_elected(e);
         copy_wake(e);
     }
     e->expiry_dirty = true;

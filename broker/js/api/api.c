@@ -27,24 +27,24 @@
 static const struct api_endpoint api_endpoints[] = {
     /* after $JS.API.                flags                                   answer type                          handler */
     {"INFO",                         0,                                      "account_info_response",             api_account_info},
-    {"STREAM.CREATE.*",              API_BODY_REQUIRED,                      "stream_create_response",            api_stream_create},
-    {"STREAM.UPDATE.*",              API_BODY_REQUIRED | API_TIMELY | API_SETTLED, "stream_update_response",            api_stream_update},
+    {"STREAM.CREATE.*",              0,                                      "stream_create_response",            api_stream_create},
+    {"STREAM.UPDATE.*",              API_TIMELY | API_SETTLED,               "stream_update_response",            api_stream_update},
     {"STREAM.NAMES",                 0,                                      "stream_names_response",             api_stream_names},
     {"STREAM.LIST",                  0,                                      "stream_list_response",              api_stream_list},
     {"STREAM.INFO.*",                API_STREAM,                             "stream_info_response",              api_stream_info},
     {"STREAM.DELETE.*",              API_STREAM | API_BODY_NONE | API_TIMELY, "stream_delete_response",           api_stream_delete},
     {"STREAM.PURGE.*",               API_STREAM | API_TIMELY,                "stream_purge_response",             api_stream_purge},
-    {"STREAM.SNAPSHOT.*",            API_STREAM | API_BODY_REQUIRED,         "stream_snapshot_response",          api_stream_snapshot},
-    {"STREAM.RESTORE.*",             API_BODY_REQUIRED,                      "stream_restore_response",           api_stream_restore},
-    {"STREAM.MSG.GET.*",             API_STREAM | API_BODY_REQUIRED,         "stream_msg_get_response",           api_message_get},
+    {"STREAM.SNAPSHOT.*",            API_STREAM | API_BODY_REQUIRED | API_CLIENT, "stream_snapshot_response",          api_stream_snapshot},
+    {"STREAM.RESTORE.*",             API_BODY_REQUIRED | API_CLIENT,         "stream_restore_response",           api_stream_restore},
+    {"STREAM.MSG.GET.*",             API_STREAM | API_BODY_REQUIRED | API_NO_AUDIT, "stream_msg_get_response",           api_message_get},
     {"STREAM.MSG.DELETE.*",          API_STREAM | API_BODY_REQUIRED | API_TIMELY, "stream_msg_delete_response",   api_message_delete},
     {"STREAM.PEER.REMOVE.*",         API_CLUSTER | API_STREAM | API_BODY_REQUIRED, "stream_remove_peer_response", api_cluster_remove_peer},
     {"STREAM.PEER.EVACUATE.*",       API_CLUSTER | API_STREAM | API_BODY_REQUIRED, "stream_evacuate_peer_response", api_cluster_remove_peer},
     {"STREAM.LEADER.STEPDOWN.*",     API_CLUSTER | API_STREAM,               "stream_leader_stepdown_response",   api_cluster_stepdown},
-    {"CONSUMER.CREATE.*",            API_STREAM | API_BODY_REQUIRED,         "consumer_create_response",          api_consumer_create},
-    {"CONSUMER.CREATE.*.*",          API_STREAM | API_BODY_REQUIRED,         "consumer_create_response",          api_consumer_create},
-    {"CONSUMER.CREATE.*.*.>",        API_STREAM | API_BODY_REQUIRED,         "consumer_create_response",          api_consumer_create},
-    {"CONSUMER.DURABLE.CREATE.*.*",  API_STREAM | API_BODY_REQUIRED,         "consumer_create_response",          api_consumer_create},
+    {"CONSUMER.CREATE.*",            0,                                      "consumer_create_response",          api_consumer_create},
+    {"CONSUMER.CREATE.*.*",          0,                                      "consumer_create_response",          api_consumer_create},
+    {"CONSUMER.CREATE.*.*.>",        0,                                      "consumer_create_response",          api_consumer_create},
+    {"CONSUMER.DURABLE.CREATE.*.*",  0,                                      "consumer_create_response",          api_consumer_create},
     {"CONSUMER.NAMES.*",             API_STREAM,                             "consumer_names_response",           api_consumer_names},
     {"CONSUMER.LIST.*",              API_STREAM,                             "consumer_list_response",            api_consumer_list},
     {"CONSUMER.INFO.*.*",            API_STREAM | API_CONSUMER | API_BODY_NONE, "consumer_info_response",         api_consumer_info},
@@ -53,7 +53,7 @@ static const struct api_endpoint api_endpoints[] = {
     {"CONSUMER.RESET.*.*",           API_STREAM | API_CONSUMER | API_TIMELY, "consumer_reset_response",           api_consumer_reset},
     {"CONSUMER.UNPIN.*.*",           API_STREAM | API_CONSUMER,              "consumer_unpin_response",           api_consumer_unpin},
     {"CONSUMER.LEADER.STEPDOWN.*.*", API_CLUSTER | API_STREAM | API_CONSUMER, "consumer_leader_stepdown_response", api_cluster_stepdown},
-    {"META.LEADER.STEPDOWN",         API_CLUSTER,                            "meta_leader_stepdown_response",     api_cluster_stepdown},
+    {"META.LEADER.STEPDOWN",         API_CLUSTER | API_SYSTEM,               "meta_leader_stepdown_response",     api_cluster_stepdown},
     {"ACCOUNT.PURGE.*",              API_SYSTEM | API_BODY_NONE | API_TIMELY, "account_purge_response",           api_account_purge},
     {"SERVER.REMOVE",                API_CLUSTER | API_SYSTEM | API_BODY_REQUIRED | API_TIMELY, "meta_server_remove_response", api_cluster_remove_server},
 };
@@ -99,6 +99,7 @@ void api_release(struct api_call *c)
     js_info_subjects_free(&c->keep.subjects);
     if (c->engine->started) engine_read_end(&c->read); /* else its account may be gone */
     arena_free(&c->json);
+    writer_free(&c->client);
     engine_drop(c->engine);
     free(c);
 }
@@ -122,7 +123,14 @@ static void api_send(struct api_call *c, struct text body)
     c->account->account->api_total++; /* requests that were answered */
     if (!e->started) return;
     if (c->reply.bytes != 0) (void)engine_send(e, c->reply_account, c->reply, none, none, body);
-    advisory_api(e, c->account->account, c->subject, c->body, body);
+    if (!c->failed && (c->endpoint->flags & API_NO_AUDIT) != 0) return;
+    struct advisory_request request = {c->account->account, api_client(c), c->subject, c->body};
+    advisory_api(e, &request, body);
+}
+
+struct text api_client(const struct api_call *c)
+{
+    return writer_all(&c->client);
 }
 
 void api_end(struct api_call *c, struct api_answer *a)
@@ -137,6 +145,7 @@ void api_fail(struct api_call *c, int code, const char *detail)
 {
     struct api_answer a;
     c->account->account->api_errors++;
+    c->failed = true;
     api_begin(c, &a);
     api_error(&a.j, code, detail);
     api_end(c, &a);
@@ -169,11 +178,18 @@ static bool body_empty(struct text body)
 
 bool api_decode(struct api_call *c, const struct json_in_table *table, void *out)
 {
+    struct text body = text_trim(c->body, " \t\r\n");
+    bool optional = (c->endpoint->flags & API_BODY_REQUIRED) == 0;
+    if (body.bytes != 0 && optional && body.at[0] != '{' && body.at[0] != '[') return true;
+    return api_decode_any(c, table, out);
+}
+
+bool api_decode_any(struct api_call *c, const struct json_in_table *table, void *out)
+{
     struct json_in_result result = {0};
     char detail[200];
     struct text body = text_trim(c->body, " \t\r\n");
-    bool optional = (c->endpoint->flags & API_BODY_REQUIRED) == 0;
-    if (body.bytes == 0 || (optional && body.at[0] != '{' && body.at[0] != '[')) return true;
+    if (body.bytes == 0) return true;
     if (json_in_decode(&c->json, body, table, out, &result) != 0) {
         api_fail(c, JS_INVALID_JSON, result.error);
         return false;
@@ -381,9 +397,21 @@ static struct api_call *api_new(struct js_account *ja, const struct message *m)
     c->subject = copied(&at, m->subject);
     c->reply = copied(&at, m->reply);
     c->body = copied(&at, m->body);
+    js_json_lower_names(at - m->body.bytes, m->body.bytes);
     list_push_back(&ja->engine->calls, &c->node);
     engine_hold(ja->engine);
     return c;
+}
+
+/* The connection may be closed by the time of the answer, so its details are copied now. A client
+ * of another account shows only that account. */
+static void api_keep_client(struct api_call *c, const struct message *m)
+{
+    struct engine *e = c->engine;
+    if (m->from == NULL || e->o.client_info == NULL) return;
+    if ((c->endpoint->flags & API_CLIENT) == 0 && !advisory_api_wanted(e, m->account)) return;
+    writer_init(&c->client, 256);
+    (void)e->o.client_info(e->o.ctx, m, !m->imported, &c->client);
 }
 
 /* Everything but messages for one asset. Unknown subjects are swallowed, as nats-server's catch-all
@@ -393,10 +421,15 @@ static bool api_request(struct js_account *ja, const struct message *m)
     struct text rest = {.at = m->subject.at + API_HEAD_BYTES,
                         .bytes = m->subject.bytes - API_HEAD_BYTES};
     struct text tokens[API_TOKENS_MAX];
-    if (api_find(rest, tokens) == NULL || engine_read_full(ja)) return true;
+    if (api_find(rest, tokens) == NULL) return true;
+    if (engine_read_full(ja)) {
+        ja->engine->api_dropped++;
+        return true;
+    }
     struct api_call *c = api_new(ja, m);
     rest = (struct text){.at = c->subject.at + API_HEAD_BYTES, .bytes = rest.bytes};
     c->endpoint = api_find(rest, c->tokens);
+    api_keep_client(c, m);
     int code = api_refused(c, m);
     if (code != 0) {
         api_fail(c, code, "");

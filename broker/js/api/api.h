@@ -21,6 +21,8 @@ enum api_flag {
     API_SYSTEM = 32,       /* for the system account */
     API_TIMELY = 64,       /* not done any more when its client has given up: 10008 */
     API_SETTLED = 128,     /* The answer waits for removals in the background. */
+    API_NO_AUDIT = 256,    /* A successful answer is not copied to the audit advisory. */
+    API_CLIENT = 512,      /* It has advisories of its own that name the client. */
 };
 struct api_call;
 struct api_endpoint {
@@ -40,12 +42,14 @@ struct api_call {
     const struct api_endpoint *endpoint;
     struct js_read read;
     struct mono since;
+    bool failed;
     uint16_t ticket; /* reply_note.h */
     struct proposal proposal;
     void (*result)(struct api_call *c, const struct apply_result *r);
     struct engine_ask ask;
     struct arena json;
     struct text subject, reply, body; /* our own copy, behind the struct */
+    struct writer client;             /* its sender, for advisories; empty: not asked for */
     struct text tokens[API_TOKENS_MAX];
     struct stream *stream; /* of this moment: only in the handler */
     struct consumer *consumer;
@@ -77,6 +81,8 @@ bool api_deliver(struct js_account *ja, const struct message *m);
 void api_begin(struct api_call *c, struct api_answer *a);
 /* Sends; c is gone. */
 void api_end(struct api_call *c, struct api_answer *a);
+/* Returns the sender as a JSON object for an advisory; it is valid as long as the call. */
+struct text api_client(const struct api_call *c);
 /* Without an answer: the engine stops. */
 void api_release(struct api_call *c);
 /* An error as the answer; detail: what its text takes, "" for most. */
@@ -93,6 +99,8 @@ void api_propose(struct api_call *c,
 void api_success(struct api_call *c);
 /* Body by a table. False: answered. Absent bodies leave `out`. */
 NODISCARD bool api_decode(struct api_call *c, const struct json_in_table *table, void *out);
+/* The same, but it refuses an optional body that is not JSON. */
+NODISCARD bool api_decode_any(struct api_call *c, const struct json_in_table *table, void *out);
 /* total, offset, limit. Returns the offset within total. */
 uint64_t api_page(struct api_answer *a, uint64_t total, uint64_t offset, uint64_t limit);
 void api_free(struct engine *e);

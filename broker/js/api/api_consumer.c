@@ -110,13 +110,9 @@ static bool legacy_durable(const struct api_call *c)
 }
 
 /* What subject and body must agree on (8.2), before the config itself is looked at. 0: fine. */
-static int consumer_mismatch(const struct api_call *c,
-                             const struct consumer_body *b,
-                             const struct consumer_names *n)
+static int consumer_mismatch(const struct api_call *c, const struct consumer_names *n)
 {
     struct text name = c->tokens[1], durable = n->durable_name;
-    if (b->stream_name.bytes != 0 && !text_equal(b->stream_name, c->tokens[0]))
-        return JS_STREAM_MISMATCH;
     if (name.bytes == 0) return durable.bytes != 0 ? JS_CONSUMER_EPHEMERAL_WITH_DURABLE_NAME : 0;
     if (legacy_durable(c) && durable.bytes == 0) return JS_CONSUMER_DURABLE_NAME_NOT_SET;
     if (durable.bytes != 0 && !text_equal(durable, name))
@@ -170,7 +166,7 @@ static int consumer_action(struct text action, enum consumer_action *out)
     else if (text_equal(action, TEXT("update")))
         *out = CONSUMER_UPDATE;
     else
-        return JS_BAD_REQUEST;
+        return JS_INVALID_JSON;
     return 0;
 }
 
@@ -187,12 +183,14 @@ static struct text consumer_name(struct api_call *c, const struct consumer_names
 
 static void consumer_propose(struct api_call *c,
                              enum consumer_action action,
-                             struct text name,
+                             const struct consumer_config *config,
                              struct text json)
 {
-    struct consumer *existing = stream_consumer(c->stream, name);
-    struct command_consumer command = {
-        .stream = c->stream->id, .action = (uint8_t)action, .config = json};
+    struct consumer *existing = stream_consumer(c->stream, config->name);
+    struct command_consumer command = {.stream = c->stream->id,
+                                       .action = (uint8_t)action,
+                                       .config = json,
+                                       .level = consumer_config_level(config)};
     if (existing != NULL) {
         command.seen = existing->id;
         command.deliver_interest = existing->engine != NULL && push_bound(existing->engine);
@@ -203,11 +201,7 @@ static void consumer_propose(struct api_call *c,
 
 static uint64_t locals_count(const struct stream *s)
 {
-    uint64_t n = 0;
-    LIST_FOREACH (each, &s->locals) {
-        n++;
-    }
-    return n;
+    return ((const struct js_stream *)s->engine)->locals.count;
 }
 
 /* As apply does it with a replicated one. */
@@ -285,7 +279,7 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
     if (code == 0) code = consumer_action(b->action, &action);
     if (code != 0) {
         consumer_config_free(config);
-        api_fail(c, code, "");
+        api_fail(c, code, "unknown consumer action");
         return;
     }
     uint64_t looks = consumer_looks(c->stream, config);
@@ -306,9 +300,27 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
     json_out_init(&j, &w, false);
     consumer_config_encode(config, &j, NULL);
     struct text json = writer_all(&w);
-    consumer_propose(c, action, config->name, json);
+    consumer_propose(c, action, config, json);
     writer_free(&w);
     consumer_config_free(config);
+}
+
+/* Finds the stream and checks that the body has a config. Returns false after answering. */
+static bool consumer_request(struct api_call *c, struct consumer_body *b)
+{
+    int code = 0;
+    if (!api_decode_any(c, &consumer_table, b)) return false;
+    c->stream = api_find_stream(c->engine, c->account, c->tokens[0]);
+    bool empty = b->stream_name.bytes == 0 && b->config.bytes == 0;
+    if (empty || (b->stream_name.bytes != 0 && !text_equal(b->stream_name, c->tokens[0]))) {
+        code = JS_STREAM_MISMATCH;
+    } else if (c->stream == NULL) {
+        code = JS_STREAM_NOT_FOUND;
+    } else if (b->config.bytes == 0 || b->config.at[0] != '{') {
+        code = JS_CONSUMER_CONFIG_REQUIRED;
+    }
+    if (code != 0) api_fail(c, code, "");
+    return code == 0;
 }
 
 void api_consumer_create(struct api_call *c)
@@ -316,17 +328,13 @@ void api_consumer_create(struct api_call *c)
     struct consumer_body b = {0};
     struct consumer_config config;
     struct config_error error;
-    if (!api_decode(c, &consumer_table, &b)) return;
-    if (b.config.bytes == 0 || b.config.at[0] != '{') {
-        api_fail(c, JS_CONSUMER_CONFIG_REQUIRED, "");
-        return;
-    }
+    if (!consumer_request(c, &b)) return;
     /* Whatever else is wrong with it, the config's own decoder says. */
     struct consumer_names names = {0};
     struct json_in_result ignored;
     if (json_in_decode(&c->json, b.config, &consumer_names_table, &names, &ignored) != 0)
         names = (struct consumer_names){0};
-    int code = consumer_mismatch(c, &b, &names);
+    int code = consumer_mismatch(c, &names);
     if (code == 0 && consumer_made_before(c, &b, &names)) code = JS_CONSUMER_ALREADY_EXISTS;
     if (code != 0) {
         api_fail(c, code, "");
@@ -345,6 +353,9 @@ void api_consumer_create(struct api_call *c)
             api_fail(c, JS_STREAM_REPLICAS_NOT_SUPPORTED, ""); /* as for a stream */
         else
             api_fail(c, error.code, error.detail);
+    } else if (consumer_config_admit(&config, &error) != 0) {
+        consumer_config_free(&config);
+        api_fail(c, error.code, error.detail);
     } else if (!api_limits_consumer(c, &config)) {
         consumer_config_free(&config);
     } else {
@@ -469,16 +480,17 @@ void api_consumer_pause(struct api_call *c)
 {
     struct consumer_pause_body b = {0};
     if (!api_decode(c, &consumer_pause_table, &b)) return;
-    c->keep.until_ns = b.pause_until > env_wall_ns(c->engine->o.env) ? b.pause_until : 0;
+    int64_t until_ns = b.pause_until > env_wall_ns(c->engine->o.env) ? b.pause_until : 0;
+    c->keep.until_ns = b.pause_until;
     if (c->consumer->local) {
-        c->consumer->config.pause_until_ns = c->keep.until_ns;
+        c->consumer->config.pause_until_ns = until_ns;
         engine_consumer_dirty(c->consumer->engine);
         advisory_pause(c->consumer->engine);
         pause_answer(c, c->keep.until_ns);
         return;
     }
     struct command_pause p = {
-        .stream = c->stream->id, .consumer = c->consumer->id, .until_ns = c->keep.until_ns};
+        .stream = c->stream->id, .consumer = c->consumer->id, .until_ns = until_ns};
     entry_put_pause(propose_open(c->engine->o.group, 64), &p);
     api_propose(c, consumer_paused);
 }
@@ -568,6 +580,11 @@ void api_consumer_unpin(struct api_call *c)
     struct api_answer a;
     if (!api_decode(c, &consumer_unpin_table, &b)) return;
     const struct consumer_config *config = &c->consumer->config;
+    if (b.group.bytes == 0 || !consumer_group_valid(b.group)) {
+        int code = b.group.bytes == 0 ? JS_INVALID_JSON : JS_CONSUMER_INVALID_GROUP_NAME;
+        api_fail(c, code, "consumer group not specified");
+        return;
+    }
     bool found = false;
     for (size_t i = 0; i < config->priority_group_count && !found; i++)
         found = text_equal(config->priority_groups[i], b.group);

@@ -7,6 +7,7 @@
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_limits.h"
 #include "broker/js/codec/duration.h"
+#include "broker/js/common/runtime.h"
 
 static bool asks(struct text body, const char *member)
 {
@@ -29,11 +30,25 @@ static void ack_pending_default(const struct api_call *c, int64_t most, struct c
     if (to->max_ack_pending > most) to->max_ack_pending = most;
 }
 
+/* The server's default applies where neither the stream nor its account limits consumers. */
+static bool over_default(const struct api_call *c, struct text name, int64_t account_max)
+{
+    const struct stream *s = c->stream;
+    int64_t max = c->engine->o.limits.default_consumers;
+    if (max <= 0 || account_max > 0 || s->config.max_consumers > 0) return false;
+    uint64_t count = s->consumers.count + ((const struct js_stream *)s->engine)->locals.count;
+    return count >= (uint64_t)max &&
+           api_find_consumer(c->engine, c->account, s->config.name, name) == NULL;
+}
+
 bool api_limits_consumer(struct api_call *c, struct consumer_config *config)
 {
     struct text account = text_of(c->account->account->name);
-    int64_t pending = state_account_limits(c->engine->o.state, account).max_ack_pending;
+    struct account_limits limits = state_account_limits(c->engine->o.state, account);
+    int64_t pending = limits.max_ack_pending;
     int64_t batch = c->engine->o.limits.request_batch;
+    if (over_default(c, config->name, limits.max_consumers))
+        return too_many(c, JS_MAXIMUM_CONSUMERS_LIMIT, c->engine->o.limits.default_consumers);
     if (pending > 0) {
         ack_pending_default(c, pending, config);
         if (config->max_ack_pending > pending)

@@ -64,6 +64,17 @@ void api_message_delete(struct api_call *c)
 {
     struct message_delete_body b = {0};
     if (!api_decode(c, &message_delete_table, &b)) return;
+    struct store_counts counts = stream_counts(c->stream);
+    if (b.seq == 0) {
+        api_fail(c, JS_BAD_REQUEST, "");
+        return;
+    }
+    /* nats-server answers 10043 only for a gap between the first and the last message. */
+    if (!c->stream->config.deny_delete && (b.seq < counts.first || b.seq > counts.last)) {
+        const char *why = b.seq > counts.last ? "stream store EOF" : "no message found";
+        api_fail(c, JS_STREAM_MSG_DELETE_FAILED, why);
+        return;
+    }
     struct command_msg_delete d = {.stream = c->stream->id, .seq = b.seq, .erase = !b.no_erase};
     entry_put_msg_delete(propose_open(c->engine->o.group, 64), &d);
     api_propose(c, NULL);

@@ -11,6 +11,7 @@
 #include "broker/js/common/runtime.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
+#include "store/state/sources.h"
 #include "store/state/stream_rules.h"
 
 #define STREAM_NAMES_PAGE 1024
@@ -70,16 +71,28 @@ static int stream_placeable(const struct api_call *c, const struct stream_config
 
 struct stream_extra {
     bool pedantic;
+    struct text name;
 };
 static const struct json_in_field stream_extra_fields[] = {
+    JS_FIELD(stream_extra, name, JSON_IN_TEXT),
     JS_FIELD(stream_extra, pedantic, JSON_IN_BOOL)};
 static const struct json_in_table stream_extra_table = JS_TABLE(stream_extra, stream_extra_fields);
+
+/* A create reports a wrong name before anything else that is wrong with the config. */
+static bool creates_other(struct api_call *c, struct text body)
+{
+    struct stream_extra extra = {0};
+    struct json_in_result ignored;
+    return c->endpoint->handler == api_stream_create &&
+           json_in_decode(&c->json, body, &stream_extra_table, &extra, &ignored) == 0 &&
+           !text_equal(extra.name, c->tokens[0]);
+}
 
 /* pedantic stands beside the config's members and isn't one. */
 static bool stream_decode(struct api_call *c, struct stream_config *config, bool *pedantic)
 {
     struct config_error error;
-    struct text body = c->body;
+    struct text body = text_trim(c->body, " \t\r\n").bytes == 0 ? TEXT("{}") : c->body;
     *pedantic = false;
     if (memmem(body.at, body.bytes, "\"pedantic\"", 10) != NULL) {
         struct stream_extra extra = {0};
@@ -91,9 +104,17 @@ static bool stream_decode(struct api_call *c, struct stream_config *config, bool
     if (*pedantic && !pedantic_stream(c, body)) return false;
     if ((!c->engine->o.lenient && stream_config_strict(body, &error) != 0) ||
         stream_config_decode(body, config, &error) != 0) {
+        bool mismatch = error.code != JS_INVALID_JSON && creates_other(c, body);
+        api_fail(c, mismatch ? JS_STREAM_MISMATCH : error.code, error.detail);
+        return false;
+    }
+    if (stream_rules_admit(config, &error) != 0) {
+        stream_config_free(config);
         api_fail(c, error.code, error.detail);
         return false;
     }
+    /* Earlier nodes would fill in the default window themselves. */
+    if (state_level(c->engine->o.state) < LEVEL_SOURCES) stream_config_default_window(config);
     int code =
         text_equal(config->name, c->tokens[0]) ? stream_placeable(c, config) : JS_STREAM_MISMATCH;
     if (code == 0 && api_limits_stream(c, config)) return true;

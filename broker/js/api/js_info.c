@@ -173,7 +173,7 @@ info_source(struct engine *e, struct stream *s, size_t i, struct json_out *j, co
         json_out_text(j, "deliver", c->external->deliver);
         json_out_object_end(j);
     }
-    json_out_u64(j, "lag", info.lag);
+    json_out_u64(j, "lag", info.lag + info.missed);
     json_out_i64(j, "active", info_source_silent(e, &info, refused));
     if (c->filter_subject.bytes != 0) json_out_text(j, "filter_subject", c->filter_subject);
     if (c->transform_count != 0) json_out_array(j, "subject_transforms");
@@ -184,10 +184,17 @@ info_source(struct engine *e, struct stream *s, size_t i, struct json_out *j, co
         json_out_object_end(j);
     }
     if (c->transform_count != 0) json_out_array_end(j);
-    if (refused != NULL)
+    if (refused != NULL) {
         api_error(j, JS_STREAM_INVALID_CONFIG, refused);
-    else if (!info.found)
+    } else if (!info.found) {
         api_error(j, JS_STREAM_NOT_FOUND, "");
+    } else if (info.error != JS_OK) {
+        api_error(j, info.error, "");
+    } else if (info.recreated) {
+        api_error(j, JS_MIRROR_CONSUMER_SETUP_FAILED,
+                  "the origin stream was recreated and reuses sequences that this mirror already "
+                  "has: delete the mirror and create it again");
+    }
     json_out_object_end(j);
 }
 
@@ -304,6 +311,20 @@ static void info_groups(const struct consumer *c, struct json_out *j)
     json_out_array_end(j);
 }
 
+/* A consumer without acks has pending messages only until they are sent, which is not shown. */
+static void info_acks(const struct consumer *c, struct json_out *j)
+{
+    bool acks = c->config.ack_policy != ACK_POLICY_NONE;
+    uint64_t given_up = c->config.max_deliver == 1 ? 0 : c->given_up.count;
+    if (acks) {
+        info_sequence(j, "ack_floor", c->ack_floor.cseq, c->ack_floor.sseq, c->ack_floor.last_ns);
+    } else {
+        info_sequence(j, "ack_floor", c->delivered.cseq, c->delivered.sseq, c->delivered.last_ns);
+    }
+    json_out_u64(j, "num_ack_pending", acks ? c->pending_count : 0);
+    json_out_u64(j, "num_redelivered", c->redelivered + given_up);
+}
+
 void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j)
 {
     const struct js_consumer *jc = c->engine;
@@ -313,9 +334,7 @@ void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_
     json_out_time(j, "created", c->created_ns);
     consumer_config_show(&c->config, j, "config", e->o.version, JS_API_LEVEL);
     info_sequence(j, "delivered", c->delivered.cseq, c->delivered.sseq, c->delivered.last_ns);
-    info_sequence(j, "ack_floor", c->ack_floor.cseq, c->ack_floor.sseq, c->ack_floor.last_ns);
-    json_out_u64(j, "num_ack_pending", c->pending_count);
-    json_out_u64(j, "num_redelivered", c->redelivered);
+    info_acks(c, j);
     json_out_u64(j, "num_waiting", js_info_waiting(c));
     json_out_u64(j, "num_pending", consumer_pending_most(c));
     if (info_named(e)) info_cluster(e, j);

@@ -1,9 +1,11 @@
 #include "broker/js/codec/ack_subject.h"
 
+#include <openssl/sha.h>
+
 #include "broker/core/subject.h"
 #include "broker/js/codec/duration.h"
 
-#define ACK_TOKENS_MAX 13
+#define ACK_TOKENS_MAX 11 /* of the long form; later versions may add more */
 
 bool ack_subject_parse(struct text subject, struct ack_subject *out)
 {
@@ -13,13 +15,24 @@ bool ack_subject_parse(struct text subject, struct ack_subject *out)
     while (count < ACK_TOKENS_MAX && subject_token(&rest, &tokens[count]))
         count++;
     size_t at = count == 9 ? 2 : 4;
-    if (count != 9 && count != 11 && count != 12) return false;
+    if (count != 9 && count != ACK_TOKENS_MAX) return false;
     out->stream = tokens[at];
     out->consumer = tokens[at + 1];
     if (!duration_digits(tokens[at + 2], &out->deliveries)) out->deliveries = 0;
     if (!duration_digits(tokens[at + 3], &out->sseq)) out->sseq = 0;
     if (!duration_digits(tokens[at + 4], &out->cseq)) out->cseq = 0;
     return true;
+}
+
+void ack_subject_hash(struct text account, char *out)
+{
+    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    (void)SHA256((const unsigned char *)account.at, account.bytes, digest);
+    for (size_t i = 0; i < ACK_SUBJECT_HASH_BYTES; i++) {
+        out[i] = digits[digest[i] % (sizeof digits - 1)];
+    }
+    out[ACK_SUBJECT_HASH_BYTES] = '\0';
 }
 
 static const struct ack_word {

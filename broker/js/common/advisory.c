@@ -8,25 +8,19 @@
 #include "broker/js/common/runtime.h"
 #include "store/base/json_out.h"
 
-#define ADVISORY_ROOM (2 * LIMIT_NAME_BYTES + 128)
+#define API_SUBJECT "$JS.EVENT.ADVISORY.API"
 
-struct advisory {
-    struct writer w;
-    struct json_out j;
-    struct engine *engine;
-    struct account *account;
-    char subject[ADVISORY_ROOM];
-};
-
-/* False: nobody listens. */
-static bool
-advisory_open(struct advisory *a, struct engine *e, struct account *account, const char *type)
+static bool heard(struct engine *e, struct account *account, const char *subject)
 {
     struct router_node nodes[1];
+    if (!e->started || account == NULL) return false;
+    return router_interest(e->o.router, account, text_of(subject), (struct text){0}, nodes, 1) != 0;
+}
+
+bool advisory_open(struct advisory *a, struct engine *e, struct account *account, const char *type)
+{
     char text[100];
-    if (!e->started) return false;
-    if (router_interest(e->o.router, account, text_of(a->subject), (struct text){0}, nodes, 1) == 0)
-        return false;
+    if (!heard(e, account, a->subject)) return false;
     a->engine = e;
     a->account = account;
     writer_init(&a->w, 512);
@@ -41,7 +35,7 @@ advisory_open(struct advisory *a, struct engine *e, struct account *account, con
     return true;
 }
 
-static void advisory_close(struct advisory *a)
+void advisory_close(struct advisory *a)
 {
     struct engine *e = a->engine;
     if (e->o.domain != NULL && e->o.domain[0] != '\0')
@@ -52,15 +46,11 @@ static void advisory_close(struct advisory *a)
     writer_free(&a->w);
 }
 
-static void
-advisory_subject(struct advisory *a, const char *event, const char *stream, struct text consumer)
+void advisory_subject(struct advisory *a, const char *event, const char *stream, struct text consumer)
 {
-    if (consumer.bytes == 0) {
-        snprintf(a->subject, sizeof a->subject, "$JS.EVENT.ADVISORY.%s.%s", event, stream);
-        return;
-    }
-    snprintf(a->subject, sizeof a->subject, "$JS.EVENT.ADVISORY.%s.%s.%.*s", event, stream,
-             (int)consumer.bytes, consumer.at);
+    snprintf(a->subject, sizeof a->subject, "$JS.EVENT.ADVISORY.%s%s%s%s%.*s", event,
+             stream[0] == '\0' ? "" : ".", stream, consumer.bytes == 0 ? "" : ".",
+             (int)consumer.bytes, consumer.bytes == 0 ? "" : consumer.at);
 }
 
 void advisory_stream(struct engine *e,
@@ -214,21 +204,57 @@ void advisory_pause(struct js_consumer *jc)
     advisory_close(&a);
 }
 
-void advisory_api(struct engine *e,
-                  struct account *account,
-                  struct text subject,
-                  struct text request,
-                  struct text response)
+static void put_client(struct advisory *a, struct text client)
+{
+    if (client.bytes != 0) {
+        json_out_raw(&a->j, "client", client);
+        return;
+    }
+    json_out_object(&a->j, "client");
+    json_out_string(&a->j, "acc", a->account->name);
+    json_out_object_end(&a->j);
+}
+
+bool advisory_api_wanted(struct engine *e, struct account *a)
+{
+    return heard(e, a, API_SUBJECT);
+}
+
+void advisory_api(struct engine *e, const struct advisory_request *r, struct text response)
 {
     struct advisory a;
-    snprintf(a.subject, sizeof a.subject, "$JS.EVENT.ADVISORY.API");
-    if (!advisory_open(&a, e, account, "api_audit")) return;
+    memcpy(a.subject, API_SUBJECT, sizeof API_SUBJECT);
+    if (!advisory_open(&a, e, r->account, "api_audit")) return;
     json_out_string(&a.j, "server", e->o.server_name);
-    json_out_object(&a.j, "client");
-    json_out_string(&a.j, "acc", account->name);
-    json_out_object_end(&a.j);
-    json_out_text(&a.j, "subject", subject);
-    if (request.bytes != 0) json_out_text(&a.j, "request", request);
+    put_client(&a, r->client);
+    json_out_text(&a.j, "subject", r->subject);
+    if (r->body.bytes != 0) json_out_text(&a.j, "request", r->body);
     json_out_text(&a.j, "response", response);
+    advisory_close(&a);
+}
+
+void advisory_transfer(struct engine *e, const struct advisory_transfer *t)
+{
+    static const struct {
+        const char *event, *type;
+        bool complete;
+    } kinds[] = {
+        [ADVISORY_SNAPSHOT_CREATE] = {"STREAM.SNAPSHOT_CREATE", "snapshot_create", false},
+        [ADVISORY_SNAPSHOT_COMPLETE] = {"STREAM.SNAPSHOT_COMPLETE", "snapshot_complete", true},
+        [ADVISORY_RESTORE_CREATE] = {"STREAM.RESTORE_CREATE", "restore_create", false},
+        [ADVISORY_RESTORE_COMPLETE] = {"STREAM.RESTORE_COMPLETE", "restore_complete", true},
+    };
+    struct advisory a;
+    advisory_subject(&a, kinds[t->kind].event, "", t->stream);
+    if (!advisory_open(&a, e, t->account, kinds[t->kind].type)) return;
+    json_out_text(&a.j, "stream", t->stream);
+    if (t->state.bytes != 0) json_out_raw(&a.j, "state", t->state);
+    if (kinds[t->kind].complete) {
+        json_out_time(&a.j, "start", t->start_ns);
+        json_out_time(&a.j, "end", env_wall_ns(e->o.env));
+    }
+    if (t->kind == ADVISORY_RESTORE_COMPLETE) json_out_u64(&a.j, "bytes", t->bytes);
+    put_client(&a, t->client);
+    if (t->error != NULL) json_out_string(&a.j, "error", t->error);
     advisory_close(&a);
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/js/common/js.h"
+#include "store/base/json_out.h"
 
 void advisory_stream(struct engine *e,
                      const struct stream *s,
@@ -25,8 +26,46 @@ void advisory_pin(struct js_consumer *jc, const char *reason);
 void advisory_pause(struct js_consumer *jc);
 /* A sampled ack's figures (9.5). */
 void advisory_ack(struct js_consumer *jc, const struct consumer_pending *p);
-void advisory_api(struct engine *e,
-                  struct account *a,
-                  struct text subject,
-                  struct text request,
-                  struct text response);
+
+/* Returns true if a subscriber would get the account's API audit. */
+bool advisory_api_wanted(struct engine *e, struct account *a);
+struct advisory_request {
+    struct account *account;
+    struct text client; /* a JSON object; empty: only the account is known */
+    struct text subject, body;
+};
+void advisory_api(struct engine *e, const struct advisory_request *r, struct text response);
+
+/* One step of a snapshot or a restore. */
+enum advisory_transfer_kind {
+    ADVISORY_SNAPSHOT_CREATE,
+    ADVISORY_SNAPSHOT_COMPLETE,
+    ADVISORY_RESTORE_CREATE,
+    ADVISORY_RESTORE_COMPLETE,
+};
+struct advisory_transfer {
+    enum advisory_transfer_kind kind;
+    struct account *account;
+    struct text client; /* as in advisory_request */
+    struct text stream;
+    struct text state; /* SNAPSHOT_CREATE: the stream's state, a JSON object */
+    int64_t start_ns;  /* both COMPLETE kinds: wall time */
+    uint64_t bytes;    /* RESTORE_COMPLETE */
+    const char *error; /* SNAPSHOT_COMPLETE; NULL: none */
+};
+void advisory_transfer(struct engine *e, const struct advisory_transfer *t);
+
+/* ---- for advisory_cluster.c ---- */
+struct advisory {
+    struct writer w;
+    struct json_out j;
+    struct engine *engine;
+    struct account *account;
+    char subject[2 * LIMIT_NAME_BYTES + 128];
+};
+/* Sets the subject. An empty stream or consumer is left out. */
+void advisory_subject(struct advisory *a, const char *event, const char *stream, struct text consumer);
+/* Begins the JSON object. Returns false, and begins nothing, if the subject has no subscriber. */
+bool advisory_open(struct advisory *a, struct engine *e, struct account *account, const char *type);
+/* Ends the object and publishes it. */
+void advisory_close(struct advisory *a);

@@ -4,6 +4,7 @@
 #include "broker/core/router.h"
 #include "cluster/cluster.h"
 #include "raft/group.h"
+#include "store/base/writer.h"
 #include "store/state/state.h"
 
 struct engine_options {
@@ -17,11 +18,13 @@ struct engine_options {
     const char *server_name, *server_id, *version, *cluster_name, *domain;
     uint64_t max_payload;
     bool lenient; /* members of a config that nobody knows are ignored, not refused */
+    bool long_acks; /* ack and flow-control subjects name the domain and the account */
     int64_t max_memory, max_file;
     /* The configured max_memory_store and max_file_store, which a reload changes; NULL for none. */
     const struct server_limits *storage_limits;
     struct engine_limits {
         int64_t ack_pending, request_batch, duplicates_ns; /* of consumers and streams; 0: none */
+        int64_t default_consumers; /* for a stream where it and its account set no limit; 0: none */
     } limits;
     /* Hold client publishers back (true) or let them go: proposals outstanding are over budget. */
     void (*pressure)(void *ctx, bool hold);
@@ -30,5 +33,8 @@ struct engine_options {
     bool (*allowed)(void *ctx, const struct conn *from, struct text subject, bool hears);
     /* Writes the array "replicas" of a stream's or consumer's info. NULL: it is left out. */
     void (*write_replicas)(void *ctx, struct json_out *j);
+    /* Writes the sender of a client's message as a JSON object, with all details or only its
+     * account. NULL: advisories name the account only. */
+    uint64_t (*client_info)(void *ctx, const struct message *m, bool details, struct writer *w);
     void *ctx;
 };

@@ -28,6 +28,8 @@
 #define JS_TICK_NS NS_PER_S /* watchdog, re-registration */
 #define JS_INACTIVE_NS (5 * (int64_t)NS_PER_S) /* ephemerals without a threshold of their own */
 #define JS_NODES_MAX 16 /* nodes with interest that a push consumer looks at */
+/* Space for an ack or flow-control subject: a domain, a stream and a consumer name, and numbers. */
+#define JS_REPLY_BYTES (3 * LIMIT_NAME_BYTES + 160)
 #define JS_API_LEVEL 4  /* 2.14, as cmd/version.h says */
 
 /* Batches that wait for their commit. */
@@ -171,6 +173,8 @@ struct js_leader_role {
     size_t again_count, again_at, again_max;
     unsigned again_flights; /* commands with redeliveries that aren't applied yet */
     bool scan;
+    bool skip_due; /* a request came: move delivered to the end if no message matches */
+    bool elected;  /* the leader-elected advisory is still to be sent */
     struct wheel_entry redeliver, pause, idle, pace;
     struct mono idle_since; /* watchdog: 0: fine */
     stream_seq idle_position; /* The position when the watchdog last checked. */
@@ -292,5 +296,8 @@ struct engine {
         size_t bytes;
     } rescue; /* Answers to other nodes' requests (reply_rescue.c). */
     uint64_t stuck;
+    bool disk_full_reported;
+    uint64_t api_dropped;       /* requests dropped since the last advisory about them */
+    struct mono quorum_reported; /* when a lost quorum was last reported; 0: there is one */
     uint64_t refs; /* ours, and one per proposal in flight: those may come back after engine_free */
 };

@@ -31,3 +31,44 @@ struct text js_json_with(struct arena *a, struct text json, const char *member, 
     json_decref(root);
     return out;
 }
+
+/* Returns the index after the string whose opening quote is at `at`. */
+static size_t string_end(const char *json, size_t bytes, size_t at)
+{
+    for (at++; at < bytes && json[at] != '"'; at++) {
+        if (json[at] == '\\') at++;
+    }
+    return at < bytes ? at + 1 : bytes;
+}
+
+static bool is_name(const char *json, size_t bytes, size_t end)
+{
+    while (end < bytes && (unsigned char)json[end] <= ' ') {
+        end++;
+    }
+    return end < bytes && json[end] == ':';
+}
+
+void js_json_lower_names(char *json, size_t bytes)
+{
+    size_t depth = 0;
+    size_t metadata_depth = SIZE_MAX; /* of the object whose last member was "metadata" */
+    for (size_t at = 0; at < bytes;) {
+        if (json[at] != '"') {
+            if (json[at] == '{') depth++;
+            if (json[at] == '}' && depth > 0) depth--;
+            if (depth < metadata_depth) metadata_depth = SIZE_MAX;
+            at++;
+            continue;
+        }
+        size_t end = string_end(json, bytes, at);
+        if (depth <= metadata_depth && is_name(json, bytes, end)) {
+            for (size_t i = at; i < end; i++) {
+                if (json[i] >= 'A' && json[i] <= 'Z') json[i] = (char)(json[i] - 'A' + 'a');
+            }
+            struct text name = {.at = json + at, .bytes = end - at};
+            metadata_depth = text_equal(name, TEXT("\"metadata\"")) ? depth : SIZE_MAX;
+        }
+        at = end;
+    }
+}

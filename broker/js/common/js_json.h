@@ -19,3 +19,6 @@
 struct text js_json_without(struct arena *a, struct text json, const char *member);
 /* A copy whose member has this value. When it isn't an object, json itself. */
 struct text js_json_with(struct arena *a, struct text json, const char *member, struct text value);
+/* Changes the ASCII letters of member names to lower case, in place, except inside "metadata". Go
+ * matches names in any case, and all of JetStream's are lower case. */
+void js_json_lower_names(char *json, size_t bytes);

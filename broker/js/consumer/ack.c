@@ -205,6 +205,13 @@ ack_one(struct js_consumer *jc, struct command_ack c, stream_seq seq, const stru
     ack_propose(jc, &c, &seq, &replies);
 }
 
+void ack_sent(struct js_consumer *jc, stream_seq seq)
+{
+    const struct consumer *c = jc->consumer;
+    if (c != NULL && c->config.ack_policy == ACK_POLICY_NONE && consumer_tracks(c))
+        ack_gather(jc, seq, NULL, false);
+}
+
 void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, size_t count)
 {
     struct consumer *c = jc->consumer;

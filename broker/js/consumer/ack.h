@@ -8,3 +8,5 @@ void ack_flush(struct js_consumer *jc);
 void ack_free(struct js_consumer *jc);
 /* Messages that couldn't be handed to anybody come back soon, as if they hadn't been sent. */
 void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, size_t count);
+/* Acks a pulled message for a client that sends no acks (consumer_tracks). */
+void ack_sent(struct js_consumer *jc, stream_seq seq);

@@ -12,6 +12,7 @@
 #include "broker/js/consumer/clockwork.h"
 #include "broker/js/consumer/local_consumer.h"
 #include "broker/js/consumer/push.h"
+#include "broker/js/consumer/redeliver.h"
 
 #define EXPIRY_MESSAGES 4096            /* of one command */
 #define EXPIRY_RETRY_NS (5 * NS_PER_MS) /* between commands when the last one found nothing */
@@ -119,6 +120,21 @@ void clockwork_idle_arm(struct js_consumer *jc)
     wheel_start(e->wheel, &jc->leader.idle, (struct mono){idle_deadline(since, threshold)});
 }
 
+/* A worker may be busy with a pulled message: the threshold counts from the last ack deadline. An
+ * ack can end that sooner, so the timer is started for one threshold at a time. */
+static bool idle_awaits_ack(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    uint64_t now = env_mono(e->o.env).ns;
+    uint64_t threshold = (uint64_t)idle_threshold(jc);
+    if (jc->push || jc->consumer->config.ack_policy == ACK_POLICY_NONE) return false;
+    uint64_t due = redeliver_awaited_since(jc, now > threshold ? now - threshold : 0);
+    if (due == 0) return false;
+    uint64_t deadline = idle_deadline(due < now ? due : now, (int64_t)threshold);
+    wheel_start(e->wheel, &jc->leader.idle, (struct mono){deadline});
+    return true;
+}
+
 void clockwork_idle(struct wheel_entry *w)
 {
     struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.idle);
@@ -133,6 +149,7 @@ void clockwork_idle(struct wheel_entry *w)
         clockwork_idle_arm(jc);
         return;
     }
+    if (idle_awaits_ack(jc)) return;
     if (c->local) {
         local_consumer_delete(jc);
         return;

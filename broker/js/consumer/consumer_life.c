@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/js/codec/ack_subject.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/clockwork.h"
@@ -16,11 +17,21 @@
 
 static struct text consumer_ack_head(const struct js_stream *js, const struct consumer *c)
 {
-    size_t bytes = strlen(js->name) + c->name.bytes + 10;
-    char *at = check_alloc(bytes + 1);
-    int n = snprintf(at, bytes + 1, "$JS.ACK.%s.%.*s.", js->name, (int)c->name.bytes, c->name.at);
-    CHECK_EQ(n, bytes);
-    return (struct text){.at = at, .bytes = bytes};
+    const struct engine_options *o = &js->engine->o;
+    char place[LIMIT_NAME_BYTES + 16] = "";
+    char head[JS_REPLY_BYTES];
+    if (o->long_acks) {
+        char hash[ACK_SUBJECT_HASH_BYTES + 1];
+        bool domain = o->domain != NULL && o->domain[0] != '\0';
+        ack_subject_hash(text_of(js->account->name), hash);
+        (void)snprintf(place, sizeof place, "%.*s.%s.", LIMIT_NAME_BYTES, domain ? o->domain : "_",
+                       hash);
+    }
+    int n = snprintf(head, sizeof head, "$JS.ACK.%s%s.%.*s.", place, js->name, (int)c->name.bytes,
+                     c->name.at);
+    char *at = check_alloc((size_t)n + 1);
+    memcpy(at, head, (size_t)n);
+    return (struct text){.at = at, .bytes = (size_t)n};
 }
 
 struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)

@@ -20,6 +20,7 @@
 
 #include "broker/js/codec/duration.h"
 #include "broker/js/common/peer_messages.h"
+#include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/deliver_ahead.h"
@@ -204,6 +205,7 @@ static void deliver_pick_fresh(struct js_consumer *jc,
 static bool deliver_late(const struct js_consumer *jc, const struct js_flight *f, uint64_t count)
 {
     if (state_level(jc->engine->o.state) < LEVEL_DELIVER_NEXT) return false;
+    if (f->fresh + f->again == 0) return false; /* it only skipped */
     return count == 0 || (jc->leader.late && f->fresh < JS_DELIVER_WINDOW &&
                           jc->consumer->delivered.sseq != f->last);
 }
@@ -257,6 +259,7 @@ void deliver_propose(struct js_consumer *jc,
                                 .target = slot->target,
                                 .request = slot->request,
                                 .expect_delivered = consumer_stand(c, expected),
+                                .skip_to = p->skip_to,
                                 .fresh_count = p->fresh_count,
                                 .again_count = p->again_count,
                                 .ahead = p->ahead,
@@ -272,6 +275,7 @@ void deliver_propose(struct js_consumer *jc,
     f->ahead = p->ahead;
     f->bytes = slot->bytes;
     f->last = p->fresh_count != 0 ? p->fresh[p->fresh_count - 1] : expected;
+    if (p->skip_to > f->last) f->last = p->skip_to;
     list_push_back(&jc->leader.flights, &f->node);
     jc->leader.flight_count++;
     jc->leader.fresh_in_flight += f->fresh;
@@ -285,6 +289,36 @@ void deliver_propose(struct js_consumer *jc,
     if (jc->push) jc->leader.rate_budget -= slot->bytes;
 }
 
+/* Returns the stream's last sequence if no message is left for the consumer after `picked` more,
+ * else 0. Guessed sequences in flight are not part of num_pending yet, so nothing is known then. */
+static stream_seq deliver_end(const struct js_consumer *jc, uint64_t picked)
+{
+    const struct consumer *c = jc->consumer;
+    if (consumer_counting(c) || c->num_pending != jc->leader.fresh_in_flight + picked) return 0;
+    if (deliver_room(jc) <= picked) return 0;
+    LIST_FOREACH (n, &jc->leader.flights) {
+        if (CONTAINER_OF(n, struct js_flight, node)->ahead) return 0;
+    }
+    return stream_counts(c->stream).last;
+}
+
+/* Moves delivered past the messages that don't match, once for each new request or subscriber. Doing
+ * it for each publish would cost a command for every filtered consumer. */
+static void deliver_skip(struct js_consumer *jc)
+{
+    if (!jc->leader.skip_due || jc->leader.flight_count != 0) return;
+    jc->leader.skip_due = false;
+    stream_seq end = deliver_end(jc, 0);
+    if (end <= jc->consumer->delivered.sseq) return;
+    if (jc->push ? !push_bound(jc) : jc->leader.waiting_count == 0) return;
+    if (jc->consumer->local) {
+        consumer_skip(jc->consumer, end);
+        return;
+    }
+    struct deliver_picks none = {.skip_to = end};
+    deliver_propose(jc, &(struct deliver_slot){.target = jc->engine->o.self}, &none);
+}
+
 /* One target's messages. False: there is nothing more to do now. */
 static bool deliver_step(struct js_consumer *jc)
 {
@@ -296,12 +330,14 @@ static bool deliver_step(struct js_consumer *jc)
     if (jc->push) slot.bytes_max = push_room(jc, slot.bytes_max);
     p.fresh_count = p.again_count = 0;
     p.ahead = false;
-    /* What comes next may be too big for the request. Without acks it were lost then. */
+    /* The next message may be too big for the request; only a pending one can be taken back. */
     p.next = jc->leader.late && (slot.waiting == NULL || !slot.waiting->bytes_limited ||
-                                 jc->consumer->config.ack_policy != ACK_POLICY_NONE);
+                                 consumer_tracks(jc->consumer));
     bool there = deliver_pick_again(jc, &slot, &p);
     if (there && !slot.too_big) deliver_pick_fresh(jc, &slot, &p, fresh);
     uint32_t count = p.fresh_count + p.again_count;
+    bool wants_more = slot.waiting == NULL || (uint64_t)slot.waiting->batch > count;
+    p.skip_to = wants_more && !p.next ? deliver_end(jc, p.fresh_count) : 0;
     if (count != 0) deliver_propose(jc, &slot, &p);
     if (slot.too_big) {
         pull_queue_finish(slot.waiting, PULL_TOO_BIG);
@@ -316,6 +352,7 @@ static void deliver_turn_leader(struct js_consumer *jc)
     if (jc->leader.refused || (jc->leader.late && jc->leader.flight_count != 0)) return;
     while (jc->leader.flight_count < JS_DELIVER_FLIGHTS && deliver_step(jc)) {
     }
+    deliver_skip(jc);
 }
 
 /* ---- local ---- */
@@ -326,14 +363,13 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
     struct store_msg m;
     if (deliver_next(jc, &m) != 0) return false;
     if (!deliver_fits(jc, slot, &m) || !deliver_replay(jc, &m)) return false;
-    struct account *a = jc->stream->account;
+    struct deliver_to to = {.account = jc->stream->account, .subject = c->config.deliver_subject};
     struct pull_request *p = NULL;
-    struct text to = c->config.deliver_subject;
     if (slot->waiting != NULL) {
         p = pull_find(jc->engine, slot->request);
         if (p == NULL) pull_queue_finish(slot->waiting, PULL_GONE);
-        to = p == NULL ? (struct text){0} : pull_inbox(p, &a);
-        if (to.bytes == 0) { /* it isn't among those who wait any more */
+        to.subject = p == NULL ? (struct text){0} : pull_inbox(p, &to.account);
+        if (to.subject.bytes == 0) { /* it isn't among those who wait any more */
             slot->waiting = NULL;
             return false;
         }
@@ -344,8 +380,8 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
     it.pending = c->num_pending;
     int64_t bytes = 0;
     char pin[JS_PIN_BYTES + 1];
-    struct text id = p == NULL ? (struct text){0} : deliver_pin(jc, p, pin);
-    (void)deliver_send(jc, &m, &it, a, to, id, &bytes);
+    if (p != NULL) to.pin = deliver_pin(jc, p, pin);
+    (void)deliver_send(jc, &m, &it, &to, &bytes);
     slot->bytes += slot->bytes_max == INT64_MAX ? bytes : 0;
     if (p != NULL) {
         pull_queue_picked(slot->waiting, 1, bytes);
@@ -408,7 +444,12 @@ void deliver_turn(struct js_consumer *jc)
         int64_t until = jc->consumer->config.pause_until_ns, now = env_wall_ns(e->o.env);
         if (until > now) wheel_start_in(e->wheel, &jc->leader.pause, (uint64_t)(until - now));
     } else if (jc->consumer->local) {
+        uint64_t delivered = jc->consumer->delivered.cseq;
         deliver_turn_local(jc);
+        if (jc->consumer != NULL) {
+            jc->leader.skip_due |= jc->consumer->delivered.cseq != delivered;
+            deliver_skip(jc);
+        }
     } else {
         deliver_turn_leader(jc);
     }
@@ -421,7 +462,11 @@ void deliver_turn(struct js_consumer *jc)
 
 void deliver_timer(struct wheel_entry *w)
 {
-    engine_consumer_dirty(CONTAINER_OF(w, struct js_consumer, leader.pause));
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.pause);
+    /* The timer also fires after a request has ended or extended the pause. */
+    if (engine_decides(jc) && jc->consumer->config.pause_until_ns > 0 && !deliver_paused(jc))
+        advisory_pause(jc);
+    engine_consumer_dirty(jc);
 }
 void deliver_pace_timer(struct wheel_entry *w)
 {

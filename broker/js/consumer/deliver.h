@@ -15,6 +15,7 @@ struct deliver_picks {
     stream_seq fresh[JS_DELIVER_WINDOW], again[JS_DELIVER_WINDOW];
     uint32_t fresh_count, again_count;
     bool ahead, next; /* as of command_deliver */
+    stream_seq skip_to;
 };
 
 /* Who gets the next messages, and how many of what is available. False: nobody. */

@@ -199,6 +199,7 @@ static uint32_t ahead_propose(struct js_consumer *jc, const struct js_ahead_seqs
         return 0; /* a budget of bytes is for messages that are there */
     p.ahead = true;
     p.next = false;
+    p.skip_to = 0;
     p.again_count = 0;
     p.fresh_count = (uint32_t)(slot.count < left ? slot.count : left);
     memcpy(p.fresh, s->at + at, p.fresh_count * sizeof *p.fresh);

@@ -92,31 +92,29 @@ struct text deliver_pin(const struct js_consumer *jc, const struct pull_request 
 bool deliver_send(struct js_consumer *jc,
                   const struct store_msg *m,
                   const struct state_item *it,
-                  struct account *a,
-                  struct text to,
-                  struct text pin,
+                  const struct deliver_to *to,
                   int64_t *bytes)
 {
     struct engine *e = jc->engine;
-    char reply[2 * LIMIT_NAME_BYTES + 160];
-    struct message out = {.account = a,
+    char reply[JS_REPLY_BYTES];
+    struct message out = {.account = to->account,
                           .subject = m->subject,
                           .reply = deliver_reply(jc, m, it, reply),
                           .header = m->header,
                           .body = m->body,
-                          .deliver = to};
+                          .deliver = to->subject};
     *bytes = (int64_t)(out.subject.bytes + out.reply.bytes + out.header.bytes + out.body.bytes);
     jc->client.sent_at = env_mono(e->o.env);
     bool bare = jc->consumer->config.headers_only;
-    if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
-    if (bare || pin.bytes != 0) return deliver_more_headers(e, &out, bare, pin) != 0;
+    if (to->pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
+    if (bare || to->pin.bytes != 0) return deliver_more_headers(e, &out, bare, to->pin) != 0;
     return router_publish(e->o.router, &out) != 0;
 }
 
 int64_t
 deliver_bytes(const struct js_consumer *jc, const struct store_msg *m, const struct state_item *it)
 {
-    char reply[2 * LIMIT_NAME_BYTES + 160];
+    char reply[JS_REPLY_BYTES];
     size_t body = jc->consumer->config.headers_only ? 0 : m->body.bytes;
     return (int64_t)(m->subject.bytes + deliver_reply(jc, m, it, reply).bytes + m->header.bytes +
                      body + (pin_used(jc) ? deliver_pin_bytes(m) : 0));
@@ -128,7 +126,7 @@ deliver_bytes(const struct js_consumer *jc, const struct store_msg *m, const str
 static int deliver_item(struct js_consumer *jc, const struct state_item *it, struct store_msg *m)
 {
     struct consumer *c = jc->consumer;
-    if (jc->client.held != NULL && c->config.ack_policy != ACK_POLICY_NONE) {
+    if (jc->client.held != NULL && consumer_tracks(c)) {
         const struct consumer_pending *p = consumer_find(c, it->sseq);
         if (p == NULL || p->cseq != it->cseq) return E_NOTFOUND;
     }
@@ -141,7 +139,9 @@ static bool deliver_too_late(const struct js_consumer *jc,
                              const struct pull_request *p,
                              const struct state_item *it)
 {
-    int64_t max = jc->consumer->config.max_deliver;
+    const struct consumer *c = jc->consumer;
+    int64_t max = c->config.max_deliver;
+    if (c->config.ack_policy == ACK_POLICY_NONE) return pull_over(p) && consumer_tracks(c);
     return pull_over(p) && max > 0 && it->deliveries >= (uint64_t)max &&
            state_level(jc->engine->o.state) >= LEVEL_UNSENT;
 }
@@ -167,12 +167,12 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
         return d->count;
     }
     for (size_t i = 0; i < d->count; i++) {
-        struct account *a;
-        struct text to = pull_inbox(p, &a);
+        struct deliver_to to = {0};
+        to.subject = pull_inbox(p, &to.account);
         struct store_msg m;
         int64_t bytes = 0;
         char pin[JS_PIN_BYTES + 1];
-        if (to.bytes == 0 || deliver_too_late(jc, p, &d->items[i])) {
+        if (to.subject.bytes == 0 || deliver_too_late(jc, p, &d->items[i])) {
             ack_undeliverable(jc, d->items + i, d->count - i);
             return d->count;
         }
@@ -186,8 +186,12 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
             pull_too_big(p);
             return d->count;
         }
-        if (!deliver_send(jc, &m, &d->items[i], a, to, deliver_pin(jc, p, pin), &bytes))
+        to.pin = deliver_pin(jc, p, pin);
+        if (deliver_send(jc, &m, &d->items[i], &to, &bytes)) {
+            ack_sent(jc, d->items[i].sseq);
+        } else {
             ack_undeliverable(jc, d->items + i, 1);
+        }
         pull_sent(p, bytes, &d->items[i]);
         p = pull_find(jc->engine, d->request);
         if (p == NULL && i + 1 < d->count) {
@@ -200,15 +204,15 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
 
 static size_t deliver_out_push(struct js_consumer *jc, const struct state_delivery *d)
 {
-    struct consumer *c = jc->consumer;
+    const struct deliver_to to = {.account = jc->stream->account,
+                                  .subject = jc->consumer->config.deliver_subject};
     for (size_t i = 0; i < d->count; i++) {
         struct store_msg m;
         int64_t bytes = 0;
         int rc = deliver_item(jc, &d->items[i], &m);
         if (rc == E_NOTFOUND) continue;
         if (rc != 0) return i;
-        if (!deliver_send(jc, &m, &d->items[i], jc->stream->account, c->config.deliver_subject,
-                          (struct text){0}, &bytes)) {
+        if (!deliver_send(jc, &m, &d->items[i], &to, &bytes)) {
             ack_undeliverable(jc, d->items + i, d->count - i);
             break;
         }
@@ -249,7 +253,7 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
     /* Without acks, apply takes it out of such a stream right behind this: now or never. */
     const struct consumer *c = jc->consumer;
     jc->cursor.patient =
-        c->config.ack_policy != ACK_POLICY_NONE || c->stream->config.retention == RETENTION_LIMITS;
+        consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS;
     size_t out = jc->client.held == NULL && deliver_current(jc) ? deliver_out(jc, d) : 0;
     jc->cursor.patient = true;
     if (out < d->count && !unreadable_hold(jc, d, out))

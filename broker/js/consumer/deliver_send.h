@@ -15,14 +15,20 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d);
 
 /* Reads a message through the consumer's cursor. */
 int deliver_read(struct js_consumer *jc, stream_seq seq, struct store_msg *m);
+
+/* Where a message goes. */
+struct deliver_to {
+    struct account *account;
+    struct text subject;
+    struct text pin; /* the request's pin id, or empty */
+};
+
 /* Publishes one message. Returns whether a subscriber got it; *bytes is its size as pull requests
  * and flow control count it. */
 bool deliver_send(struct js_consumer *jc,
                   const struct store_msg *m,
                   const struct state_item *it,
-                  struct account *a,
-                  struct text to,
-                  struct text pin,
+                  const struct deliver_to *to,
                   int64_t *bytes);
 /* Returns what a message takes of a request's byte budget. */
 int64_t

@@ -28,6 +28,8 @@
 
 #define PULL_LINGER_NS (2 * NS_PER_S)
 #define PULL_LAST_NS (100 * NS_PER_MS) /* for what was picked before it expired */
+/* Without acks a late message is taken back, so short pulls would never get one from slow disks. */
+#define PULL_LAST_NO_ACKS_NS (800 * NS_PER_MS)
 #define PULL_ABSENT_NS (10 * NS_PER_S) /* a client that reconnects comes back to its requests */
 
 enum pull_state {
@@ -183,7 +185,8 @@ static bool pull_expire(struct pull_request *p)
     struct engine *e = jc->engine;
     if (p->state != PULL_STATE_WAITING || jc->consumer->local || e->leader == 0) return false;
     pull_move(p, PULL_STATE_EXPIRING);
-    wheel_start_in(e->wheel, &p->expiry, PULL_LAST_NS);
+    bool acks = jc->consumer->config.ack_policy != ACK_POLICY_NONE;
+    wheel_start_in(e->wheel, &p->expiry, acks ? PULL_LAST_NS : PULL_LAST_NO_ACKS_NS);
     if (decides_here(jc)) return pull_queue_expire(e, e->o.self, p->id);
     engine_frames_pull_end(e, jc->consumer->id, p->id, true);
     return true;
@@ -336,10 +339,14 @@ void pull_request(struct js_consumer *jc, struct account *a, struct text inbox, 
     const char *status = pull_body_read(&jc->consumer->config, &j, body, &b, room, sizeof room);
     if (status != NULL) {
         status_send(e, a, inbox, status);
-    } else if (!pull_too_many(jc) && inbox_heard(e, a, inbox)) {
+    } else if (!pull_too_many(jc)) {
         pull_forget(jc);
         struct pull_request *p = pull_new(jc, a, inbox, &b);
-        if (jc->client.naks_applied == jc->client.naks) pull_tell(p);
+        if (!inbox_heard(e, a, inbox)) {
+            pull_absent(p); /* its SUB may be the client's next line */
+        } else if (jc->client.naks_applied == jc->client.naks) {
+            pull_tell(p);
+        }
     }
     arena_free(&j);
 }

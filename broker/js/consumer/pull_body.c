@@ -63,33 +63,8 @@ static const char *pull_group_refused(const struct consumer_config *c, const str
     return "400 Bad Request - Invalid Priority Group";
 }
 
-static int
-pull_decode(struct arena *j, struct text body, struct pull_body *out, char *error, size_t room)
-{
-    struct json_in_result result = {0};
-    uint64_t number;
-    *out = (struct pull_body){.batch = 1};
-    while (body.bytes != 0 && (body.at[0] == ' ' || body.at[0] == '\t')) {
-        body.at++;
-        body.bytes--;
-    }
-    if (body.bytes == 0) return 0;
-    if (body.at[0] != '{') {
-        if (!duration_digits(body, &number) || number > INT64_MAX) {
-            snprintf(error, room, "400 Bad Request - invalid batch");
-            return -1;
-        }
-        out->batch = number == 0 ? 1 : (int64_t)number;
-        return 0;
-    }
-    if (json_in_decode(j, body, &pull_table, out, &result) != 0) {
-        snprintf(error, room, "400 Bad Request - %.200s", result.error);
-        return -1;
-    }
-    if (out->batch <= 0) out->batch = 1;
-    return 0;
-}
-
+/* A body that is not JSON asks for a number of messages; anything but a number, such as +NXT, asks
+ * for one. It can't name a priority group, so it needs none. */
 const char *pull_body_read(const struct consumer_config *c,
                            struct arena *arena,
                            struct text body,
@@ -97,7 +72,17 @@ const char *pull_body_read(const struct consumer_config *c,
                            char *buffer,
                            size_t bytes)
 {
-    if (pull_decode(arena, body, out, buffer, bytes) != 0) return buffer;
+    struct json_in_result result = {0};
+    uint64_t number = 0;
+    *out = (struct pull_body){0};
+    body = text_trim(body, " \t\r\n");
+    bool json = body.bytes != 0 && body.at[0] == '{';
+    if (json && json_in_decode(arena, body, &pull_table, out, &result) != 0) {
+        (void)snprintf(buffer, bytes, "400 Bad Request - %.200s", result.error);
+        return buffer;
+    }
+    if (!json && duration_digits(body, &number) && number <= INT64_MAX) out->batch = (int64_t)number;
+    if (out->batch <= 0) out->batch = 1;
     const char *status = pull_refused(c, out, buffer, bytes);
-    return status != NULL ? status : pull_group_refused(c, out);
+    return status != NULL || !json ? status : pull_group_refused(c, out);
 }

@@ -47,24 +47,29 @@ static void waiting_free(struct pull_waiting *w)
     free(w);
 }
 
+static bool pin_is(const struct js_consumer *jc, struct text id)
+{
+    return jc->pin.id[0] != '\0' && text_equal(text_of(jc->pin.id), id);
+}
+
 static void waiting_tell(struct pull_waiting *w)
 {
     struct engine *e = w->consumer->engine;
     node_id node = w->node;
     uint64_t id = w->id, sent = w->sent;
     enum pull_end end = w->end;
+    struct js_consumer *jc = w->consumer;
+    char room[JS_PIN_BYTES + 1];
+    /* It took the pin, but no message ever brought the id to its client. */
+    bool unaware = sent == 0 && w->pin[0] != '\0' && pin_is(jc, pin_of(node, id, room));
     waiting_free(w);
+    if (unaware) pin_drop(jc, "timeout");
     if (end == PULL_GONE) return;
     if (node == e->o.self) {
         pull_status(e, id, (int)end, sent);
     } else {
         engine_frames_status(e, node, id, (int)end, sent);
     }
-}
-
-static bool pin_is(const struct js_consumer *jc, struct text id)
-{
-    return jc->pin.id[0] != '\0' && text_equal(text_of(jc->pin.id), id);
 }
 
 /* Takes the client's id over. False: it isn't the pinned one. A leader that knows of none believes
@@ -75,7 +80,7 @@ static bool waiting_pin(struct pull_waiting *w, struct text id)
     char room[JS_PIN_BYTES + 1];
     bool named = id.bytes != 0;
     if (named && id.bytes != JS_PIN_BYTES) return false;
-    if (named && !jc->pin.known) pin_set(jc, id);
+    if (named && !jc->pin.known && jc->consumer->delivered.cseq != 0) pin_set(jc, id);
     if (!named) id = pin_of(w->node, w->id, room); /* told again: it may have been pinned before */
     if (!pin_is(jc, id)) return !named;
     memcpy(w->pin, id.at, JS_PIN_BYTES);
@@ -131,6 +136,7 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
     bool full = max > 0 && jc->leader.waiting_count >= (uint64_t)max;
     list_push_back(&jc->leader.waiting, &w->node_in_consumer);
     jc->leader.waiting_count++;
+    jc->leader.skip_due |= !w->no_wait || w->has_expires;
     map_put_u64(&e->waitings, waiting_key(node, w->id), w);
     engine_consumer_dirty(jc);
     if (pin_used(jc) && !waiting_pin(w, r->pin)) {
@@ -160,10 +166,16 @@ static uint64_t waiting_left(const struct js_consumer *jc)
     return pending > jc->leader.fresh_in_flight ? pending - jc->leader.fresh_in_flight : 0;
 }
 
+static uint64_t waiting_outstanding(const struct js_consumer *jc)
+{
+    if (jc->consumer->config.ack_policy == ACK_POLICY_NONE) return 0;
+    return jc->consumer->pending_count + jc->leader.fresh_in_flight;
+}
+
 static bool waiting_by_acks(const struct pull_waiting *w)
 {
     return w->min_ack_pending > 0 &&
-           w->consumer->consumer->pending_count >= (uint64_t)w->min_ack_pending;
+           waiting_outstanding(w->consumer) >= (uint64_t)w->min_ack_pending;
 }
 
 /* A node that can't be reached, or hasn't said yet since when it runs, is sent nothing. */
@@ -229,7 +241,20 @@ static struct pull_waiting *waiting_urgent(struct js_consumer *jc, uint64_t *tak
     return found;
 }
 
-/* Who is served first while nobody is pinned, is. */
+/* Ends a share where it lifts the outstanding messages to a waiting request's min_ack_pending, so
+ * that this request takes its turn from there on. */
+static void waiting_share_until_acks(const struct js_consumer *jc, uint64_t *share)
+{
+    uint64_t outstanding = waiting_outstanding(jc);
+    LIST_FOREACH (n, &jc->leader.waiting) {
+        const struct pull_waiting *w = CONTAINER_OF(n, struct pull_waiting, node_in_consumer);
+        if (w->ended || w->min_ack_pending <= 0 || waiting_by_acks(w)) continue;
+        uint64_t missing = (uint64_t)w->min_ack_pending - outstanding;
+        if (missing < *share) *share = missing;
+    }
+}
+
+/* Pins the client of the first request that gets a message while no client is pinned. */
 static void waiting_take_pin(struct pull_waiting *w)
 {
     struct js_consumer *jc = w->consumer;
@@ -254,10 +279,8 @@ struct pull_waiting *pull_queue_next(struct js_consumer *jc, uint64_t available,
         w = waiting_first(jc, &takers);
     }
     if (w == NULL) return NULL;
-    if (pin_used(jc)) {
-        waiting_take_pin(w);
-        takers = 1;
-    }
+    if (pin_used(jc)) takers = 1;
+    if (jc->consumer->config.priority_policy == PRIORITY_OVERFLOW) waiting_share_until_acks(jc, share);
     if (w->min_pending > 0 && !waiting_by_acks(w)) { /* down to where it isn't served any more */
         uint64_t over = waiting_left(jc) - (uint64_t)w->min_pending + 1;
         if (over < *share) *share = over;
@@ -270,6 +293,7 @@ struct pull_waiting *pull_queue_next(struct js_consumer *jc, uint64_t available,
 
 void pull_queue_picked(struct pull_waiting *w, uint64_t count, int64_t bytes)
 {
+    if (pin_used(w->consumer)) waiting_take_pin(w);
     w->batch -= (int64_t)count;
     w->in_flight += count;
     w->turn = w->consumer->leader.turn;

@@ -20,7 +20,6 @@
 
 #define PUSH_WINDOW_MAX ((int64_t)MIB(32))
 #define PUSH_WINDOW_MIN (PUSH_WINDOW_MAX / 16)
-#define PUSH_FC_ROOM (2 * LIMIT_NAME_BYTES + 64)
 #define PUSH_BEHIND_NS (3 * NS_PER_S) /* a node that is stalled says so every second */
 
 /* ---- interest ---- */
@@ -138,6 +137,7 @@ static void push_changed(struct router_watch *w)
     jc->bound = bound;
     jc->active = env_mono(jc->engine->o.env);
     clockwork_idle_arm(jc);
+    jc->leader.skip_due = bound;
     if (bound) engine_consumer_dirty(jc);
 }
 
@@ -145,16 +145,16 @@ static void push_changed(struct router_watch *w)
 
 static struct text push_fc_subject(const struct js_consumer *jc, char *room)
 {
-    const struct text *name = &jc->consumer->name;
-    int n = snprintf(room, PUSH_FC_ROOM, "$JS.FC.%s.%.*s.%llx", jc->stream->name, (int)name->bytes,
-                     name->at, (unsigned long long)jc->flow.token);
+    size_t prefix = sizeof "$JS.ACK." - 1; /* the names after it are the same */
+    int n = snprintf(room, JS_REPLY_BYTES, "$JS.FC.%.*s%llx", (int)(jc->ack_head.bytes - prefix),
+                     jc->ack_head.at + prefix, (unsigned long long)jc->flow.token);
     return (struct text){.at = room, .bytes = (size_t)n};
 }
 
 static void push_heartbeat_send(struct js_consumer *jc)
 {
     const struct consumer *c = jc->consumer;
-    char header[PUSH_FC_ROOM + 200], fc[PUSH_FC_ROOM] = "";
+    char header[JS_REPLY_BYTES + 200], fc[JS_REPLY_BYTES] = "";
     const char *stalled = "";
     if (jc->flow.token != 0) {
         (void)push_fc_subject(jc, fc);
@@ -231,7 +231,7 @@ void push_tick(struct js_consumer *jc)
 static void push_fc_ask(struct js_consumer *jc)
 {
     static const char header[] = "NATS/1.0 100 FlowControl Request\r\n\r\n";
-    char room[PUSH_FC_ROOM];
+    char room[JS_REPLY_BYTES];
     jc->flow.token = env_random(jc->engine->o.env) | 1;
     jc->flow.asked = jc->flow.sent;
     (void)engine_send(jc->engine, jc->stream->account, jc->consumer->config.deliver_subject,
@@ -265,18 +265,20 @@ void push_sent(struct js_consumer *jc, int64_t bytes, const struct state_item *i
     if (jc->flow.token == 0 && push_fc_due(jc)) push_fc_ask(jc);
 }
 
-/* $JS.FC.<stream>.<consumer>.<token> */
+/* $JS.FC.[<domain>.<account hash>.]<stream>.<consumer>.<token> */
 bool push_fc_deliver(struct js_account *ja, const struct message *m)
 {
     struct text rest = {.at = m->subject.at + 7, .bytes = m->subject.bytes - 7}, stream, name,
                 token;
+    if (ja->engine->o.long_acks && !(subject_token(&rest, &token) && subject_token(&rest, &token)))
+        return false;
     if (!subject_token(&rest, &stream) || !subject_token(&rest, &name) ||
         !subject_token(&rest, &token))
         return false;
     struct consumer *c = api_find_consumer(ja->engine, ja, stream, name);
     if (c == NULL || c->engine == NULL) return false;
     struct js_consumer *jc = c->engine;
-    char room[PUSH_FC_ROOM];
+    char room[JS_REPLY_BYTES];
     if (jc->flow.token == 0 || !text_equal(push_fc_subject(jc, room), m->subject)) return true;
     bool full = push_full(jc);
     jc->flow.sent -= jc->flow.asked;
@@ -330,6 +332,7 @@ void push_open(struct js_consumer *jc)
     jc->leader.rate_at.ns = jc->client.sent_at.ns = now;
     jc->leader.rate_budget = 0;
     jc->bound = push_bound(jc);
+    jc->leader.skip_due = jc->bound;
     jc->client.heartbeat.cb = push_heartbeat;
     if (c->idle_heartbeat_ns > 0)
         wheel_start(e->wheel, &jc->client.heartbeat,

@@ -15,6 +15,8 @@
 #include "broker/js/consumer/redeliver.h"
 #include "store/state/pending.h"
 
+/* A consumer without acks counts a message as sent when the sending node stays silent this long. */
+#define UNCONFIRMED_NS (30 * (int64_t)NS_PER_S)
 #define TAKEOVER_NS (2 * NS_PER_S)
 #define TAKEOVER_NAK_NS (100 * NS_PER_MS) /* the last leader may have heard it, too */
 #define REDELIVER_SCAN_NS                                                                          \
@@ -23,6 +25,7 @@
 static int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p)
 {
     if (p->delay_ns >= 0) return p->delay_ns;
+    if (c->ack_policy == ACK_POLICY_NONE) return UNCONFIRMED_NS;
     if (c->backoff_count == 0) return c->ack_wait_ns;
     size_t i = p->deliveries == 0 ? 0 : p->deliveries - 1;
     return c->backoff_ns[i < c->backoff_count ? i : c->backoff_count - 1];
@@ -42,6 +45,7 @@ static uint64_t redeliver_due(const struct js_consumer *jc, const struct consume
 
 static bool redeliver_over(const struct consumer_config *c, const struct consumer_pending *p)
 {
+    if (c->ack_policy == ACK_POLICY_NONE) return p->deliveries != 0;
     return c->max_deliver > 0 && p->deliveries >= (uint64_t)c->max_deliver;
 }
 
@@ -60,9 +64,10 @@ static void redeliver_push(struct js_consumer *jc, stream_seq seq)
 static void redeliver_exhaust(struct js_consumer *jc, const stream_seq *seqs, size_t count)
 {
     struct engine *e = jc->engine;
+    bool acks = jc->consumer->config.ack_policy != ACK_POLICY_NONE;
     struct command_ack c = {.stream = jc->consumer->stream->id,
                             .consumer = jc->consumer->id,
-                            .kind = ACK_EXHAUSTED,
+                            .kind = acks ? ACK_EXHAUSTED : ACK_ACK,
                             .seq_count = (uint32_t)count};
     entry_put_ack(propose_open(e->o.group, 64 + 10 * count), &c, seqs);
     propose_close(e->o.group, NULL);
@@ -172,15 +177,25 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
 {
     struct engine *e = jc->engine;
     const struct consumer_config *c = &jc->consumer->config;
-    if (c->ack_policy == ACK_POLICY_NONE || c->ack_policy == ACK_POLICY_FLOW) return;
+    if (c->ack_policy == ACK_POLICY_FLOW) return;
     if (jc->consumer->pending_count == 0) return;
-    int64_t least = c->ack_wait_ns;
+    int64_t least = c->ack_policy == ACK_POLICY_NONE ? UNCONFIRMED_NS : c->ack_wait_ns;
     for (size_t i = 0; c->backoff_count != 0 && i < count; i++) {
         struct consumer_pending p = {.deliveries = items[i].deliveries, .delay_ns = -1};
         int64_t wait = redeliver_wait(c, &p);
         if (i == 0 || wait < least) least = wait;
     }
     redeliver_until(jc, env_mono(e->o.env).ns + (uint64_t)least);
+}
+
+uint64_t redeliver_awaited_since(const struct js_consumer *jc, uint64_t since_ns)
+{
+    const struct consumer *c = jc->consumer;
+    PENDING_FOREACH (p, c) {
+        uint64_t due = redeliver_due(jc, p);
+        if (due > since_ns) return due;
+    }
+    return 0;
 }
 
 void redeliver_timer(struct wheel_entry *w)

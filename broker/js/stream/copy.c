@@ -37,7 +37,8 @@ struct copy_subjects {
 #define TEXT_ARGS(t) (int)(t).bytes, (t).at == NULL ? "" : (t).at
 
 /* False: they are too long. */
-static bool copy_subjects(const struct js_stream *js, size_t nth, struct copy_subjects *out)
+static bool
+copy_subjects(const struct js_stream *js, size_t nth, struct text filter, struct copy_subjects *out)
 {
     const struct stream_source *c = copy_config(js, nth);
     const size_t max = EXPORTS_SUBJECT_BYTES;
@@ -51,7 +52,7 @@ static bool copy_subjects(const struct js_stream *js, size_t nth, struct copy_su
     }
     if (prefix.bytes == 0) prefix = TEXT("$JS");
     int n = snprintf(out->request, max, ".CONSUMER.CREATE.%.*s%s%.*s", TEXT_ARGS(c->name),
-                     c->filter_subject.bytes == 0 ? "" : ".copy.", TEXT_ARGS(c->filter_subject));
+                     filter.bytes == 0 ? "" : ".copy.", TEXT_ARGS(filter));
     int m = snprintf(out->deliver, max, "%.*s.%c.copy", TEXT_ARGS(prefix),
                      js->stream->config.mirror_count != 0 ? 'M' : 'S');
     return (size_t)n < max && (size_t)m < max;
@@ -104,15 +105,23 @@ static bool copy_delivered(struct account *own, const struct account *from, stru
     return false;
 }
 
-/* NULL: it may not have it, or it is another cluster's. */
+static struct account *copy_exporter(const struct js_stream *js, size_t nth, struct text filter)
+{
+    struct copy_subjects s;
+    if (!copy_subjects(js, nth, filter, &s)) return NULL;
+    struct account *from = copy_asked(js, copy_config(js, nth)->external->api, s.request);
+    return from != NULL && copy_delivered(js->account, from, text_of(s.deliver)) ? from : NULL;
+}
+
+/* Returns the origin's account; NULL if none exports the origin to this one. A source with a single
+ * transform may use an export of that transform's filter as well as one of the whole stream. */
 static struct account *copy_account(const struct js_stream *js, size_t nth)
 {
     const struct stream_source *c = copy_config(js, nth);
-    struct copy_subjects s;
     if (c->external_count == 0) return js->account;
-    if (!copy_subjects(js, nth, &s)) return NULL;
-    struct account *from = copy_asked(js, c->external->api, s.request);
-    return from != NULL && copy_delivered(js->account, from, text_of(s.deliver)) ? from : NULL;
+    struct account *from = copy_exporter(js, nth, c->filter_subject);
+    if (from == NULL && c->transform_count == 1) from = copy_exporter(js, nth, c->transforms->src);
+    return from;
 }
 
 static struct stream *copy_origin(const struct js_stream *js, size_t nth)
@@ -210,7 +219,7 @@ static void copy_stream(struct js_stream *js)
     if (js->stream->config.sealed) return;
     for (size_t i = 0; i < count && !js->copying && !js->copy_blocked; i++) {
         size_t at = js->copy_at++ % count;
-        if (copy_info(js, at).lag != 0) copy_propose(js, at);
+        if (copy_info(js, at).due) copy_propose(js, at);
     }
 }
 

@@ -252,6 +252,8 @@ int publish_refused(struct js_stream *js,
         return JS_STREAM_EXPECTED_LAST_SEQ_PER_SUBJECT_INVALID;
     int code = schedule_refused(js, m, h);
     if (code != 0) return code;
+    /* A delivered or republished message may carry the header from the stream that it left. */
+    if (h->source && !m->answer && m->deliver.bytes == 0) return JS_MESSAGE_SOURCE_HDR_NOT_ALLOWED;
     if (h->bad_rollup.bytes != 0) {
         snprintf(detail, PUBLISH_DETAIL_BYTES, "rollup value invalid: \"%.*s\"",
                  h->bad_rollup.bytes < 40 ? (int)h->bad_rollup.bytes : 40, h->bad_rollup.at);
@@ -276,26 +278,12 @@ publish_clean(struct text header, const struct publish_headers *h, struct writer
     return writer_all(w);
 }
 
-/* While a marker of its subject is there, a message that ends leaves none, and who watches the key
- * wouldn't hear of its second end. So each lives as long as a marker, as in nats-server. Where a
- * subject has one message no marker is beside it. 0: it lives as long as it says. */
-static int64_t publish_longer(const struct stream_config *c, const struct publish_headers *h)
-{
-    int64_t least = c->subject_delete_marker_ttl_ns / (int64_t)NS_PER_S * (int64_t)NS_PER_S;
-    return c->max_msgs_per_subject != 1 && h->ttl_ns > 0 && h->ttl_ns < least ? least : 0;
-}
-
-/* The header with another TTL; it may lie in w. */
+/* Returns the header with another TTL. The old one may lie in w. */
 static struct text publish_live(struct text header, int64_t ttl_ns, struct writer *w)
 {
-    static const char *const drops[] = {"Nats-TTL:", NULL};
-    char line[64];
     struct writer out;
-    int n = snprintf(line, sizeof line, "Nats-TTL: %" PRId64 "\r\n\r\n", ttl_ns / (int64_t)NS_PER_S);
-    writer_init(&out, header.bytes + sizeof line);
-    header_put_without(&out, header, drops);
-    out.bytes -= 2; /* the blank line */
-    writer_put(&out, line, (size_t)n);
+    writer_init(&out, header.bytes + 32);
+    header_put_with_ttl(&out, header, ttl_ns);
     if (w->base != NULL) writer_free(w);
     *w = out;
     return writer_all(w);
@@ -307,7 +295,7 @@ struct command_publish publish_command(const struct js_stream *js,
                                        struct writer *scratch)
 {
     struct text header = publish_clean(m->header, h, scratch);
-    int64_t longer_ns = publish_longer(&js->stream->config, h);
+    int64_t longer_ns = stream_config_longer_ttl(&js->stream->config, h->ttl_ns);
     if (longer_ns != 0) header = publish_live(header, longer_ns, scratch);
     return (struct command_publish){
         .stream = js->stream->id,

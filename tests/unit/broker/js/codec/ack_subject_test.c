@@ -19,7 +19,7 @@ static const struct subject_case {
     {"$JS.ACK.S.c.2.x.5.1764000000000000000.3", "S", "c", 0},
     {"$JS.ACK.S.c.2.17.5.1764000000000000000", NULL, NULL, 0},
     {"$JS.ACK.a.S.c.2.17.5.1764000000000000000.3", NULL, NULL, 0},
-    {"$JS.ACK.1.2.3.4.5.6.7.8.9.10.11", NULL, NULL, 0},
+    {"$JS.ACK._.hash.S.c.2.17.5.1764000000000000000.3.more.tokens", "S", "c", 17},
     {"$JS.ACK", NULL, NULL, 0},
 };
 static void both_forms_of_ack_subjects_are_read(void **test)

@@ -1,0 +1,72 @@
+"""JetStream advisories. Tests without only_gannet pass on nats-server too."""
+
+import datetime
+
+from js_helpers import consumer, publish, stream
+
+PREFIX = "$JS.EVENT.ADVISORY."
+ACCOUNTS = """
+accounts { A { jetstream: enabled, users: [{user: a, password: p}] }, SYS { users: [{user: sys, password: p}] } }
+system_account: SYS
+"""
+
+
+def login(node, user):
+    return node.client(user=user, **{"pass": "p"})
+
+
+def listen(client, subject):
+    sub = client.sub(PREFIX + subject)
+    client.flush()
+    return sub
+
+
+def test_the_audit_leaves_out_message_gets(env):
+    c = env.server().client()
+    stream(c, "S")
+    publish(c, "S.a")
+    audit = listen(c, "API")
+    c.api("STREAM.MSG.GET.S", {"seq": 1})
+    c.api("STREAM.INFO.S")
+    assert audit.next(10).json()["subject"] == "$JS.API.STREAM.INFO.S"
+
+
+def test_a_pause_is_reported_when_it_begins_and_ends(env):
+    c = env.server().client()
+    stream(c, "S")
+    pauses = listen(c, "CONSUMER.PAUSE.S.c")
+    until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=2)
+    consumer(c, "S", "c", pause_until=until.isoformat())
+    assert [message.json()["paused"] for message in pauses.take(2, 15)] == [True, False]
+
+
+def test_removing_an_unacked_message_terminates_it(env):
+    c = env.server().client()
+    stream(c, "S", max_msgs=1)
+    consumer(c, "S", "c")
+    terminated = listen(c, "CONSUMER.MSG_TERMINATED.S.c")
+    publish(c, "S.a")
+    assert len(c.fetch("S", "c", 1, 10)) == 1
+    publish(c, "S.a")
+    advisory = terminated.next(10).json()
+    assert (advisory["stream_seq"], advisory["reason"]) == (1, "Unacknowledged message was deleted")
+
+
+def test_leaders_and_a_lost_quorum_are_reported(env):
+    env.only_gannet()  # one election changes every leader
+    cluster = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS))
+    user, system = login(cluster[0], "a"), login(cluster[0], "sys")
+    user.api("INFO", timeout=30)
+    streams, consumers = listen(user, "STREAM.LEADER_ELECTED.S"), listen(user, "CONSUMER.LEADER_ELECTED.S.c")
+    domain, all_streams = listen(system, "DOMAIN.LEADER_ELECTED"), listen(system, "STREAM.LEADER_ELECTED.*")
+    stream(user, "S", num_replicas=3)
+    leader = consumer(user, "S", "c")["cluster"]["leader"]
+    assert streams.next(10).json()["leader"] == consumers.next(10).json()["leader"] == leader
+    assert all_streams.next(10).json()["account"] == "A"
+    user.api("STREAM.LEADER.STEPDOWN.S", timeout=15)
+    assert streams.next(10).json()["leader"] == consumers.next(10).json()["leader"] != leader
+    assert len(domain.next(10).json()["replicas"]) == 2
+    lost = listen(user, "*.QUORUM_LOST.>")
+    cluster[1].kill()
+    cluster[2].kill()
+    assert [message.json().get("consumer") for message in lost.take(2, 40)] == [None, "c"]
