@@ -12,10 +12,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, os.path.join(ROOT, "tests", "lib"))
 
-import natsraw  # noqa: E402
-import servers  # noqa: E402
 from pair import Difference, Pair  # noqa: E402
 from sequence import Sequence  # noqa: E402
+
+import natsraw  # noqa: E402
+import servers  # noqa: E402
 
 
 def run_seed(ports: tuple[int, int], seed: int) -> tuple[str | None, collections.Counter[str]]:

@@ -8,8 +8,9 @@ from collections.abc import Callable
 from typing import Any
 
 import invalid
-import natsraw
 from pair import TIMEOUT_S, Pair, request, stable
+
+import natsraw
 
 SUBJECTS = ["a.1", "a.2", "b.1", "b.2", "c.1"]
 FILTERS = [[], [], ["a.*"], ["b.*"], ["*.1"], ["c.1"], ["a.1", "b.2"], ["a.*", "*.2"]]

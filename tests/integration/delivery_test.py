@@ -3,6 +3,7 @@
 import json
 
 import pytest
+
 from js_helpers import SECOND, consumer, info, messages, publish, sequences, state, stream
 from natsraw import ApiError
 from servers import eventually

@@ -4,6 +4,7 @@ import base64
 import datetime
 
 import pytest
+
 from js_helpers import SECOND, consumer, info, messages, publish, sequences, state, stream
 from natsraw import ApiError
 from servers import eventually

@@ -16,14 +16,17 @@ static const struct group_event elected = {"LEADER_ELECTED", "leader_elected", t
 static const struct group_event quorum_lost = {"QUORUM_LOST", "quorum_lost", false};
 
 /* Sends the event to the stream's account, and with the account's name to the system account. */
-static void send_group_event(const struct group_event *g, struct js_stream *js, struct text consumer)
+static void
+send_group_event(const struct group_event *g, struct js_stream *js, struct text consumer)
 {
     struct engine *e = js->engine;
     struct advisory a;
     char event[32];
     char type[32];
-    (void)snprintf(event, sizeof event, "%s.%s", consumer.bytes != 0 ? "CONSUMER" : "STREAM", g->event);
-    (void)snprintf(type, sizeof type, "%s_%s", consumer.bytes != 0 ? "consumer" : "stream", g->type);
+    (void)snprintf(event, sizeof event, "%s.%s", consumer.bytes != 0 ? "CONSUMER" : "STREAM",
+                   g->event);
+    (void)snprintf(type, sizeof type, "%s_%s", consumer.bytes != 0 ? "consumer" : "stream",
+                   g->type);
     advisory_subject(&a, event, js->name, consumer);
     struct account *accounts[] = {js->account, accounts_system(e->o.accounts)};
     for (size_t i = 0; i < ARRAY_COUNT(accounts); i++) {

@@ -1,7 +1,8 @@
 /* advisory_cluster.h - advisories about leaders, quorum and servers.
  *
- * nats-server has a Raft group for each stream and consumer. Gannet has one for all, so a new leader
- * or a lost quorum is reported for every stream and every replicated consumer. Thread: loop. */
+ * nats-server has a Raft group for each stream and consumer. Gannet has one for all, so a new
+ * leader or a lost quorum is reported for every stream and every replicated consumer. Thread: loop.
+ */
 #pragma once
 
 #include "broker/js/common/js.h"

@@ -35,7 +35,8 @@ void js_info_subjects_free(struct js_info_subjects *i); /* empty again */
 void js_info_alone(struct engine *e, struct json_out *j);
 void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j, const char *key);
 void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j);
-/* Returns the number of waiting pull requests: all on the leader, its own clients' on a follower. */
+/* Returns the number of waiting pull requests: all on the leader, its own clients' on a follower.
+ */
 uint64_t js_info_waiting(const struct consumer *c);
 /* Eight characters that stand for a server's name, and a zero. */
 void js_info_peer_id(const char *name, char *out);

@@ -64,7 +64,10 @@ struct advisory {
     char subject[2 * LIMIT_NAME_BYTES + 128];
 };
 /* Sets the subject. An empty stream or consumer is left out. */
-void advisory_subject(struct advisory *a, const char *event, const char *stream, struct text consumer);
+void advisory_subject(struct advisory *a,
+                      const char *event,
+                      const char *stream,
+                      struct text consumer);
 /* Begins the JSON object. Returns false, and begins nothing, if the subject has no subscriber. */
 bool advisory_open(struct advisory *a, struct engine *e, struct account *account, const char *type);
 /* Ends the object and publishes it. */

@@ -17,7 +17,7 @@ struct engine_options {
     node_id self;
     const char *server_name, *server_id, *version, *cluster_name, *domain;
     uint64_t max_payload;
-    bool lenient; /* members of a config that nobody knows are ignored, not refused */
+    bool lenient;   /* members of a config that nobody knows are ignored, not refused */
     bool long_acks; /* ack and flow-control subjects name the domain and the account */
     int64_t max_memory, max_file;
     /* The configured max_memory_store and max_file_store, which a reload changes; NULL for none. */

@@ -252,8 +252,7 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
     jc->active = env_mono(e->o.env);
     /* Without acks, apply takes it out of such a stream right behind this: now or never. */
     const struct consumer *c = jc->consumer;
-    jc->cursor.patient =
-        consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS;
+    jc->cursor.patient = consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS;
     size_t out = jc->client.held == NULL && deliver_current(jc) ? deliver_out(jc, d) : 0;
     jc->cursor.patient = true;
     if (out < d->count && !unreadable_hold(jc, d, out))

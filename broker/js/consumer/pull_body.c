@@ -81,7 +81,8 @@ const char *pull_body_read(const struct consumer_config *c,
         (void)snprintf(buffer, bytes, "400 Bad Request - %.200s", result.error);
         return buffer;
     }
-    if (!json && duration_digits(body, &number) && number <= INT64_MAX) out->batch = (int64_t)number;
+    if (!json && duration_digits(body, &number) && number <= INT64_MAX)
+        out->batch = (int64_t)number;
     if (out->batch <= 0) out->batch = 1;
     const char *status = pull_refused(c, out, buffer, bytes);
     return status != NULL || !json ? status : pull_group_refused(c, out);
