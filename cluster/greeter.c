@@ -227,21 +227,19 @@ static enum hello_reason greeter_login(struct link *l, const struct hello *h, st
     return REASON_NONE;
 }
 
-/* May this greeting make the node exit, by claiming to come from its successor? Without a password
- * or TLS any process can claim that. Then the greeting counts only if it answers a route that this
- * node dialled, or if it has this node's id, which takes its store. */
-static bool greeter_may_fence(const struct link *l, const struct hello *h)
+/* May a greeting on this link make the node exit? Without a password or TLS any process can claim to
+ * be its successor. Then only the answer to a route that this node dialled counts. */
+static bool greeter_may_fence(const struct link *l)
 {
     const struct cluster *c = l->cluster;
-    bool authenticated = c->o.tls != NULL || greeter_hello(c, NULL).password.bytes != 0;
-    return authenticated || l->dialed || h->id == c->o.id;
+    return l->dialed || c->o.tls != NULL || greeter_hello(c, NULL).password.bytes != 0;
 }
 
 static void greeter_turn_down(struct link *l, const struct hello *h, struct handshake_verdict v)
 {
     struct cluster *c = l->cluster;
     node_id from = h->id;
-    bool fenced = v.fenced && greeter_may_fence(l, h);
+    bool fenced = v.fenced && greeter_may_fence(l);
     if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
     /* The older process of a name learns that from our greeting, not from a bare refusal. */
     bool older = v.refuse == REASON_FENCED && text_equal(h->name, text_of(c->o.node_name));
