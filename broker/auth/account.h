@@ -36,6 +36,7 @@ struct account {
     bool js_imported; /* it has another account's $JS.API: without JetStream of its own it stays silent */
     const struct claims_account *claims; /* operator mode: its JWT; NULL: none */
     uint64_t api_total, api_errors;
+    uint64_t slow_consumers;
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     void *router; /* its trie */
     void *imports; /* what passes between it and others; NULL: nothing */

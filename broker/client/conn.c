@@ -199,6 +199,7 @@ static void conn_deadline_due(struct wheel_entry *e)
         return;
     }
     c->listener->stats.slow_consumers++;
+    if (c->account != NULL) c->account->slow_consumers++;
     LOG_CODE(WRN, LOG_CLIENT_SLOW,
              "%s - cid:%llu - Slow Consumer Detected: WriteDeadline of %.3fs exceeded with %zu "
              "bytes pending",

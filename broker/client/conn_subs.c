@@ -130,6 +130,7 @@ void conn_overrun(struct conn *c)
 {
     if (c->state >= CONN_ENDING) return;
     c->listener->stats.slow_consumers++;
+    if (c->account != NULL) c->account->slow_consumers++;
     LOG_CODE(WRN, LOG_CLIENT_SLOW,
              "%s - cid:%llu - Slow Consumer Detected: MaxPending of %llu Exceeded", c->address,
              (unsigned long long)c->cid, (unsigned long long)c->listener->o.broker->max_pending);
