@@ -195,7 +195,7 @@ static enum pick pick_stream(struct metrics *z, size_t n)
     const struct stream *s = state_stream_by_id(z->survey.state, z->streams[n]);
     if (s == NULL) return PICK_SKIP;
     z->in.stream = s;
-    z->in.counts = stream_counts(s);
+    z->in.counts = store_stream_totals(s->store);
     label_stream(z, s);
     return PICK_SAMPLE;
 }

@@ -72,7 +72,7 @@ def test_values_of_streams_consumers_and_the_node(node):
     servers.eventually(lambda: node.metric("nats_stream_mirror_lag", stream_name='mirror\\"é') == 0, 20, "the mirror")
     assert node.metric("nats_gannet_raft_role", role="leader") == node.metric("nats_gannet_raft_voters") == 1
     assert node.metric("nats_gannet_disk_size_bytes") == 10 << 30
-    assert 0 < node.metric("nats_gannet_memory_budget_used_bytes")
+    assert 0 < node.metric("nats_gannet_memory_budget_used_bytes") < node.metric("nats_gannet_memory_budget_bytes")
     assert node.metric("nats_gannet_backup_age_seconds") is None
     for histogram in ("sync", "commit", "apply", "loop_turn"):
         assert node.metric(f"nats_gannet_{histogram}_seconds_count") >= 3

@@ -192,7 +192,7 @@ static void write_stream(struct state *state, const struct listed *listed, struc
 {
     const struct stream *s = state_stream_by_id(state, listed->id);
     if (s == NULL) return;
-    struct store_counts counts = stream_counts(s);
+    struct store_counts counts = store_stream_totals(s->store);
     json_out_object(j, NULL);
     json_out_text(j, "account", s->account);
     json_out_text(j, "name", s->config.name);
@@ -244,7 +244,7 @@ static bool next_registry(struct statusz *z, struct json_out *j)
     z->registry = (struct registry){.state = state,
                                     .stream = s->id,
                                     .now_ns = z->survey.moment.now_ns,
-                                    .next = stream_counts(s).first};
+                                    .next = store_stream_totals(s->store).first};
     json_out_object(j, NULL);
     json_out_string(j, "account", z->account->name);
     json_out_array(j, "services");

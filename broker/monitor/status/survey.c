@@ -28,7 +28,7 @@ static void visit_consumer(struct survey *s, struct survey_item *item)
 static void visit_stream(struct survey *s, struct survey_item *item)
 {
     const struct stream *stream = item->stream;
-    item->counts = stream_counts(stream);
+    item->counts = store_stream_totals(stream->store);
     item->unlimited = checks_stream(&s->findings, stream, &item->counts);
     s->moment.last_message_ns = item->counts.last_ns;
     s->totals.streams++;

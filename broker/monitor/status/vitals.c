@@ -198,6 +198,7 @@ static void sample_jetstream(struct vitals *v, struct mono now)
     v->term = term;
     v->figures[VITAL_APPLIED] = group_applied(p->group);
     v->figures[VITAL_MEMORY_BYTES] = store.memory_bytes;
+    v->figures[VITAL_BUDGET_BYTES] = store.budget_bytes;
     v->figures[VITAL_DISK_FULL] = v->m->engine->disk_full;
     sample_syncs(v, p->group, now);
 }
