@@ -99,13 +99,12 @@ static void write_detail(struct monitor *m, const struct account *a, struct json
     write_imports(&a->links, j);
 }
 
-/* The account that a request names; NULL: q->error says that there is none. */
+/* Returns the account that the request names, or NULL after setting q->error. */
 static struct account *named(struct monitor *m, struct monitor_query *q)
 {
     const char *name = monitor_query_text(q, "acc");
     struct account *a = accounts_get(m->o->accounts, text_of(name));
-    if (a == NULL)
-        (void)snprintf(q->error, sizeof q->error, "Account %.100s does not exist", name);
+    if (a == NULL) (void)snprintf(q->error, sizeof q->error, "Account %.100s does not exist", name);
     return a;
 }
 
@@ -134,14 +133,14 @@ int accountz_answer(struct monitor *m, struct monitor_query *q, struct json_out 
     }
     json_out_array(j, "accounts");
     while ((a = accounts_next(m->o->accounts, a)) != NULL) {
-        /* $SYS is there always, and stands for nothing when another one is the system's. */
+        /* $SYS always exists, but is unused if another account is the system account. */
         if (a == system || strcmp(a->name, "$SYS") != 0) json_out_string(j, NULL, a->name);
     }
     json_out_array_end(j);
     return 200;
 }
 
-/* Which accounts a request is about: those it names that have clients, unless it wants all. */
+/* Returns the next account that the request selects. Accounts without clients need `unused`. */
 static struct account *stats_next(struct monitor *m, struct monitor_query *q, struct account *a)
 {
     bool unused = monitor_query_flag(q, "unused");
@@ -212,7 +211,8 @@ int accountz_stats(struct monitor *m, struct monitor_query *q, struct json_out *
     monitor_member_now(m, j, "now");
     json_out_array(j, "account_statz");
     struct accstatz *z = check_alloc(sizeof *z);
-    *z = (struct accstatz){.rest = {.step = accstatz_step, .free = accstatz_free}, .m = m, .query = q};
+    *z = (struct accstatz){
+        .rest = {.step = accstatz_step, .free = accstatz_free}, .m = m, .query = q};
     q->rest = &z->rest;
     return 200;
 }

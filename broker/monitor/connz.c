@@ -1,6 +1,6 @@
-/* connz.c - /connz: client connections, open ones or the last that closed. The sort keys of all that
- * pass the filters are gathered and sorted; then one page of connections is looked up again and
- * written. A connection that closes in between is left out. */
+/* connz.c - /connz: client connections, open ones or the last that closed. The sort keys of all
+ * that pass the filters are gathered and sorted; then one page of connections is looked up again
+ * and written. A connection that closes in between is left out. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -242,7 +242,7 @@ static enum connz_phase step_closed(struct connz *z, struct json_out *j)
 
 /* ---- writing ---- */
 
-/* "host:port" or "[v6]:port" in its two parts. */
+/* Splits "host:port" or "[v6]:port" into the members "ip" and "port". */
 static void write_address(const char *address, struct json_out *j)
 {
     const char *colon = strrchr(address, ':');
@@ -458,7 +458,7 @@ static int read_query(struct connz *z, struct monitor_query *q)
     }
     if (q->bad) return 400;
     int rc = read_state(z, q);
-    /* A connection asked for by its id is shown whether it is still there or not. */
+    /* A connection that is requested by id is shown even if it has closed. */
     if (z->cid != 0 && monitor_query_text(q, "state")[0] == '\0') z->closed = true;
     return rc != 0 ? rc : read_sort(z, q);
 }

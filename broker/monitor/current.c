@@ -2,8 +2,8 @@
 
 #include "store/base/limits.h"
 
-#define BEHIND_NS                                                                                  \
-    (5 * NS_PER_S) /* an answer takes milliseconds, and longer on a disk that is slow */
+/* A read takes milliseconds, and longer on a slow disk. */
+#define BEHIND_NS (5 * NS_PER_S)
 
 static void answered(struct read_index *r)
 {
@@ -26,8 +26,8 @@ void current_leader_changed(struct current *c)
     ask(c);
 }
 
-/* One that has the data and no vote yet will have it in a moment. A spare one never will: it
- * counts. */
+/* Returns false while this node is about to become a voter. A permanent standby counts as placed.
+ */
 static bool has_its_place(const struct current *c)
 {
     struct group_member members[LIMIT_VOTERS * 2];

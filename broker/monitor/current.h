@@ -1,23 +1,23 @@
-/* current.h - does this node have what was acknowledged until a moment ago? Asked as a client's
- * read asks: the leader tells a follower of no more than the follower has, so nothing else here
- * knows how far it is behind. The next node may be taken down for the answer, so one must have come
- * since the start, and since each change of leader. Thread: loop. */
+/* current.h - tells whether this node has applied all that was acknowledged a moment ago.
+ * It finds out with a linearizable read. An operator may stop the next node because of the answer,
+ * so a read must have completed since the start and since the last change of leader. Thread: loop.
+ */
 #pragma once
 
 #include "raft/group.h"
 
 struct current {
     struct env *env;
-    struct group *group; /* NULL: no JetStream, or no port where somebody would ask */
+    struct group *group; /* NULL: JetStream is off, or there is no HTTP port. */
     node_id self;
     struct read_index read;
-    struct mono asked; /* 0: nothing is */
-    bool was;          /* the answer came */
+    struct mono asked; /* Start of the read in flight; 0: none. */
+    bool was;          /* A read has completed under the current leader. */
 };
 
-/* All above read is set. Also for the first leader. */
+/* Starts a new read. Also called for the first leader. env, group and self must be set. */
 void current_leader_changed(struct current *c);
-/* As of what was asked before; asks again. */
+/* Returns the result of the previous reads, and starts another. */
 bool current_is(struct current *c);
-/* Before the group is closed. */
+/* Cancels the read. Call it before the group is closed. */
 void current_stop(struct current *c);

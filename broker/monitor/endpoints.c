@@ -1,4 +1,4 @@
-/* The table of endpoints, queries, and pieces that several answers share. */
+/* endpoints.c - the table of endpoints, query parsing, and pieces that several answers share. */
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -69,7 +69,7 @@ static int hex_digit(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Percent and plus decoded; false when it doesn't fit or isn't well formed. */
+/* Decodes %XX and +. Returns false if the text is malformed or too long. */
 static bool url_decode(struct text from, char *to, size_t bytes)
 {
     size_t out = 0;
@@ -125,11 +125,11 @@ void monitor_query_url(struct monitor_query *q, struct text query)
 
 /* Options whose names in a $SYS request differ from the URL's by more than a dash. */
 static const struct option_alias {
-    const char *json, *url, *value; /* value: instead of true */
+    const char *json, *url, *value; /* value replaces "true", unless NULL. */
 } option_aliases[] = {
-    {"subscriptions", "subs", "1"}, {"subscriptions_detail", "subs", "detail"},
-    {"account", "acc", NULL},       {"consumer", "consumers", NULL},
-    {"stream", "streams", NULL},    {"direct_consumer", "direct-consumers", NULL},
+    {"subscriptions", "subs", "1"},    {"subscriptions_detail", "subs", "detail"},
+    {"account", "acc", NULL},          {"consumer", "consumers", NULL},
+    {"stream", "streams", NULL},       {"direct_consumer", "direct-consumers", NULL},
     {"include_unused", "unused", "1"},
 };
 
@@ -142,7 +142,7 @@ static bool named_alike(const char *name)
     return false;
 }
 
-/* A list of names is as many parameters. */
+/* Adds one parameter for each name in the list. */
 static void option_list(struct monitor_query *q, const char *url, const json_t *list)
 {
     size_t i;
@@ -178,7 +178,7 @@ static void option_set(struct monitor_query *q, const char *name, const json_t *
         if (strcmp(name, "tags") == 0) option_list(q, "tags", value);
         return;
     }
-    /* Which name an endpoint reads is its own matter: healthz has account where others have acc. */
+    /* Both names are added: healthz reads "account" where other endpoints read "acc". */
     monitor_query_add(q, url, text_of(text));
     if (url != dashed) monitor_query_add(q, dashed, text_of(text));
 }

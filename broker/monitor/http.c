@@ -21,7 +21,7 @@
 #define HTTP_HEAD_BYTES_MAX KIB(8)
 #define HTTP_URL_BYTES_MAX KIB(4)
 #define HTTP_READ_BYTES KIB(2)
-#define HTTP_OUT_BYTES_MAX MIB(1) /* that wait for who asks on and on without reading */
+#define HTTP_OUT_BYTES_MAX MIB(1) /* Unread output above which a client is disconnected. */
 #define HTTP_CHUNK_BYTES KIB(256) /* A longer answer is sent in chunks of about this size. */
 #define HTTP_IDLE_NS (30 * NS_PER_S)
 
@@ -55,13 +55,13 @@ struct http_conn {
     http_parser parser;
     struct outq out;
     size_t head_bytes, url_bytes;
-    bool ending; /* closes when all is written */
+    bool ending; /* Close when all output is sent. */
     bool closed;
-    bool in_value; /* the header's value has begun: the next field is another one */
+    bool in_value; /* A header's value is being read. */
     char url[HTTP_URL_BYTES_MAX];
-    /* The header that is being read, and what was said under Authorization. */
+    /* The name of the current header, and the value of Authorization. */
     struct http_text {
-        size_t bytes; /* more than fit are counted, not kept: such a text equals nothing */
+        size_t bytes; /* Also counts bytes that did not fit; such a text equals no other. */
         char at[288];
     } field, value;
     uint8_t in[HTTP_READ_BYTES];
@@ -227,7 +227,7 @@ static void request_start(struct http_conn *c, const struct monitor_row *row, st
     request_end(c);
 }
 
-/* Scrapers are told of an address that ends with a slash, and add /varz: a nats-server takes it. */
+/* Accepts "//varz", as nats-server does: scrapers append /varz to a URL that ends in a slash. */
 static struct text one_slash(struct text path)
 {
     while (path.bytes > 1 && path.at[0] == '/' && path.at[1] == '/') {
@@ -254,13 +254,13 @@ static struct text strip_base(const struct monitor *m, struct text path)
 static bool http_text_is(const struct http_text *t, struct text other)
 {
     if (t->bytes != other.bytes || t->bytes > sizeof t->at) return false;
-    unsigned differs = 0; /* as long for a wrong token as for the right one */
+    unsigned differs = 0; /* Constant time, so timing does not reveal the token. */
     for (size_t i = 0; i < t->bytes; i++)
         differs |= (unsigned)((uint8_t)t->at[i] ^ (uint8_t)other.at[i]);
     return differs == 0;
 }
 
-/* ocis' words come first, then why, for whom a log at level error tells nothing. */
+/* Answers in ocis' words and appends the reason, which a log at level error would not show. */
 static void debug_health(struct http_conn *c,
                          int (*ask)(struct monitor *, struct monitor_query *, struct json_out *))
 {
@@ -406,7 +406,7 @@ static const http_parser_settings http_settings = {.on_message_begin = on_begin,
                                                    .on_header_value = on_value,
                                                    .on_message_complete = on_complete};
 
-/* The list begins with who has been quiet for the longest time. */
+/* Restarts the idle timer. The list is ordered by last activity, oldest first. */
 static void conn_idle_start(struct http_conn *c)
 {
     list_remove(&c->node);
@@ -508,8 +508,8 @@ static const struct sock_events http_events = {.data = on_data,
                                                .drained = on_drained,
                                                .closed = on_closed};
 
-/* One that says nothing gives way: whoever holds them all would keep a probe out, and what fails
- * its probes is killed. */
+/* Closes the connection that was idle longest. Otherwise idle connections could keep a liveness
+ * probe out, and the node would be killed. */
 static void http_make_room(struct http *h)
 {
     LIST_FOREACH (at, &h->conns) {

@@ -1,6 +1,5 @@
-/* http.h - the monitoring port: GET of the endpoints in monitor.h. Parsing by libhttp-parser.
- * Bounded: so many connections, so many bytes of a request, so many seconds for one. Thread: loop.
- */
+/* http.h - the monitoring port: serves GET for the endpoints in monitor.h. The number of
+ * connections, the size of a request and the idle time are limited. Thread: loop. */
 #pragma once
 
 #include "broker/monitor/monitor.h"
@@ -8,8 +7,8 @@
 
 struct http;
 
-/* Listens at the options' http_host and http_port; secure: https_port, over TLS. The port in m
- * becomes the real one. m outlives it. */
+/* Listens on http_port, or with `secure` on https_port over TLS, and stores the bound port in m.
+ * m must outlive the listener. */
 NODISCARD int http_open(struct monitor *m, struct net *net, bool secure, struct http **out);
-/* Ends its connections; gone is called once, later or now; then h is freed. */
+/* Closes all connections and frees h, then calls `gone`, possibly before returning. */
 void http_close(struct http *h, void (*gone)(void *ctx), void *ctx);

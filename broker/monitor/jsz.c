@@ -1,5 +1,5 @@
-/* /jsz: JetStream of this node, and what every node holds alike: streams and consumers. The objects
- * are the API's own (broker/js/api/js_info.c), so both always say the same. */
+/* jsz.c - /jsz: this node's JetStream figures, and all streams and consumers. The objects are
+ * written by broker/js/api/js_info.c, so they agree with the API. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +28,7 @@ void monitor_js_config(struct monitor *m, struct json_out *j, const char *key)
     }
     json_out_object_end(j);
     if (m->parts->state == NULL) return;
-    json_out_object(j, "limits"); /* what isn't there is unlimited */
+    json_out_object(j, "limits"); /* An absent limit means unlimited. */
     if (o->js_max_request_batch != 0) json_out_i64(j, "max_request_batch", o->js_max_request_batch);
     if (o->js_max_ack_pending != 0) json_out_i64(j, "max_ack_pending", o->js_max_ack_pending);
     if (o->js_duplicate_window_ns != 0)
@@ -259,9 +259,10 @@ static enum jsz_phase step_raft_group(struct jsz *z, struct json_out *j)
 
 static bool jsz_step(struct answer_rest *rest, struct json_out *j)
 {
-    static enum jsz_phase (*const steps[JSZ_DONE])(struct jsz *z, struct json_out *j) = {
-        [JSZ_TOTALS] = step_totals,     [JSZ_ACCOUNT] = step_account,       [JSZ_STREAM] = step_stream,
-        [JSZ_CONSUMER] = step_consumer, [JSZ_RAFT_GROUP] = step_raft_group,
+    static enum jsz_phase (*const steps[JSZ_DONE])(struct jsz * z, struct json_out * j) = {
+        [JSZ_TOTALS] = step_totals,         [JSZ_ACCOUNT] = step_account,
+        [JSZ_STREAM] = step_stream,         [JSZ_CONSUMER] = step_consumer,
+        [JSZ_RAFT_GROUP] = step_raft_group,
     };
     struct jsz *z = CONTAINER_OF(rest, struct jsz, rest);
     if (z->phase != JSZ_DONE) z->phase = steps[z->phase](z, j);

@@ -58,7 +58,8 @@ static bool is_utf8(struct text t)
     return string != NULL;
 }
 
-/* Prometheus drops a whole scrape for one label that is not UTF-8. Such bytes are written as %XX. */
+/* Prometheus drops a whole scrape for one label that is not UTF-8. Such bytes are written as %XX.
+ */
 static void label_text(struct metrics *z, const char *name, struct text value)
 {
     struct writer *w = &z->labels;
@@ -239,7 +240,7 @@ static enum pick pick_consumer(struct metrics *z, size_t n)
 
 static enum pick pick(struct metrics *z, enum metric_scope scope, size_t n)
 {
-    static enum pick (*const picks[])(struct metrics *z, size_t n) = {
+    static enum pick (*const picks[])(struct metrics * z, size_t n) = {
         [SCOPE_PROCESS] = pick_process,     [SCOPE_NODE] = pick_node,
         [SCOPE_BUILD] = pick_build,         [SCOPE_ROLE] = pick_role,
         [SCOPE_FOLLOWER] = pick_follower,   [SCOPE_CERTIFICATE] = pick_certificate,
@@ -265,8 +266,10 @@ static const char *prefix_of(const struct metrics *z, const struct metric *metri
 }
 
 /* Writes a sample up to its last label. */
-static void
-begin_sample(const struct metrics *z, const struct metric *metric, const char *suffix, struct writer *w)
+static void begin_sample(const struct metrics *z,
+                         const struct metric *metric,
+                         const char *suffix,
+                         struct writer *w)
 {
     put(w, "%s%s%s{", prefix_of(z, metric), metric->name, suffix);
     writer_put(w, z->labels.base, z->labels.bytes);

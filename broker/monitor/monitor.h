@@ -16,7 +16,7 @@
 
 struct conn_sub;
 
-/* Where the numbers come from. state, group, cluster, engine may be NULL. */
+/* The sources of all figures. engine, and state, group and cluster in parts, may be NULL. */
 struct monitor {
     const struct broker_options *o;
     const struct broker_parts *parts;
@@ -25,11 +25,11 @@ struct monitor {
     struct listener *listener;
     struct engine *engine;
     struct mono start;
-    int64_t start_ns, config_ns; /* the process's, and when its configuration was read last */
+    int64_t start_ns, config_ns; /* Times of the start and of the last reload. */
     int http_port, https_port;
-    int ws_port, leafnode_port; /* 0: off */
+    int ws_port, leafnode_port;        /* 0: off */
     uint64_t request_counts[32];       /* per row of the endpoint table */
-    uint64_t cpu_wall_ns, cpu_used_ns; /* of the last look, see process_cpu */
+    uint64_t cpu_wall_ns, cpu_used_ns; /* As of the last sample of process_cpu. */
     double cpu;
     struct current current;
     /* Set by monitor_start. */
@@ -54,20 +54,20 @@ struct monitor_query {
         char value[512];
     } params[MONITOR_PARAMS_MAX];
     size_t count;
-    bool bad;        /* something could not be read: 400 */
+    bool bad;        /* A parameter is malformed: the answer is 400. */
     char error[256]; /* set by an endpoint that answers 400 or more */
     /* Set by an endpoint that answers 200 and has more to write. The query outlives it. */
     struct answer_rest *rest;
 };
 void monitor_query_url(struct monitor_query *q, struct text query);
-/* Options of a $SYS request: names are changed to those of the URL. False: not a JSON object. */
+/* Reads a $SYS request's options under the URL's names. Returns false unless it is an object. */
 bool monitor_query_json(struct monitor_query *q, struct text json);
 void monitor_query_add(struct monitor_query *q, const char *name, struct text value);
-/* Whatever else was asked for under the name is forgotten: who asks may not choose. */
+/* Replaces all values of a parameter, so that the client cannot choose it. */
 void monitor_query_only(struct monitor_query *q, const char *name, struct text value);
 const char *monitor_query_text(const struct monitor_query *q,
                                const char *name); /* "" when absent */
-/* Is value among those given for the name, or none given? */
+/* Returns true if the parameter is absent or has this value among its values. */
 bool monitor_query_allows(const struct monitor_query *q, const char *name, const char *value);
 bool monitor_query_flag(struct monitor_query *q, const char *name);
 uint64_t monitor_query_number(struct monitor_query *q, const char *name, uint64_t absent);
@@ -85,11 +85,11 @@ int routez_leafs(struct monitor *m, struct monitor_query *q, struct json_out *j)
 int subsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int accountz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int accountz_stats(struct monitor *m, struct monitor_query *q, struct json_out *j);
-/* Of the account that is asked about alone, its own members: 500 when there is none. */
+/* Writes the members of the one account that the request names. Returns 500 if there is none. */
 int accountz_info(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int accountz_conns(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int jsz_account(struct monitor *m, struct monitor_query *q, struct json_out *j);
-/* Has accountz_stats anything to list? */
+/* Returns true if accountz_stats would list an account. */
 bool accountz_has_stats(struct monitor *m, struct monitor_query *q);
 int jsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int raftz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
@@ -101,22 +101,22 @@ int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *
 int page_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_live(struct monitor *m, struct monitor_query *q, struct json_out *j);
-/* Do clients get in? */
+/* Answers 200 if clients are accepted. */
 int healthz_accepts(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_ready(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int healthz_startup(struct monitor *m, struct monitor_query *q, struct json_out *j);
 
 /* ---- pieces that several endpoints share (endpoints.c) ---- */
 void monitor_member_now(struct monitor *m, struct json_out *j, const char *key);
-/* "1h2m3s", "1d2h3m4s": as nats-server shows times. */
+/* Formats a duration as nats-server shows uptimes: "1d2h3m4s". */
 void monitor_uptime(uint64_t ns, char *out, size_t bytes);
-/* "1.234ms": as Go prints a duration. */
+/* Formats a duration as Go does: "1.234ms". */
 void monitor_duration(uint64_t ns, char *out, size_t bytes);
-/* Two members: the config, and "limits" of the server. */
+/* Writes the JetStream configuration under `key`, and the member "limits". */
 void monitor_js_config(struct monitor *m, struct json_out *j, const char *key);
-/* memory, storage, reserved_*, accounts, ha_assets, api: members of the open object. */
+/* Writes this node's JetStream usage as members of the open object. */
 void monitor_js_stats(struct monitor *m, struct json_out *j);
-/* peers: with a list of the other members. */
+/* Writes the Raft group under `key`; with `peers` also its replicas. */
 void monitor_js_meta(struct monitor *m, struct json_out *j, const char *key, bool peers);
 /* Writes the array "replicas" with each member's lag. */
 void monitor_js_replicas(struct monitor *m, struct json_out *j);
@@ -160,5 +160,5 @@ bool monitor_serves(const struct monitor *m, const struct monitor_row *row);
 
 /* process.c: this process, from /proc. */
 uint64_t process_rss_bytes(void);
-double process_cpu(struct monitor *m); /* percent of one core, since the last look */
+double process_cpu(struct monitor *m); /* Percent of one core since the last sample. */
 int process_cores(void);

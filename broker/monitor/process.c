@@ -29,7 +29,7 @@ double process_cpu(struct monitor *m)
 {
     uint64_t now_ns = env_mono(m->env).ns, used = used_ns();
     if (m->cpu_wall_ns == 0) m->cpu_wall_ns = m->start.ns;
-    /* Looked at more often than once a second the figure would be noise. */
+    /* An interval below one second would give noise. */
     if (now_ns - m->cpu_wall_ns >= NS_PER_S) {
         m->cpu = 100.0 * (double)(used - m->cpu_used_ns) / (double)(now_ns - m->cpu_wall_ns);
         m->cpu = (double)(uint64_t)(m->cpu * 10) / 10;

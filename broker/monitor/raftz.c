@@ -1,5 +1,4 @@
-/* /raftz: the one Raft group, as that of a nats-server's cluster itself. Streams and consumers have
- * none of their own. */
+/* raftz.c - /raftz and /ipqueuesz. The one Raft group is shown as nats-server's meta group. */
 #include <string.h>
 
 #include "broker/js/api/api.h"
@@ -75,7 +74,7 @@ static void write_group(struct monitor *m, const char *system, struct json_out *
     write_peers(m, members, count, j);
 }
 
-/* Empty where nothing is replicated, or when another account is asked about. */
+/* The answer is empty without a cluster, and for any account but the system account. */
 int raftz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
     const struct account *a = accounts_system(m->o->accounts);

@@ -28,8 +28,7 @@ static void write_times(struct monitor *m, uint64_t open_ns, uint64_t silent_ns,
 
 /* Writes one route for the two links to a peer. Every frame counts as a message. The server id, the
  * round-trip time and the subscriptions of the peer's clients come from its report. */
-static void
-write_route(struct monitor *m, struct cluster_peer *p, uint64_t rid, struct json_out *j)
+static void write_route(struct monitor *m, struct cluster_peer *p, uint64_t rid, struct json_out *j)
 {
     struct cluster_links links = cluster_links(p);
     const struct report *report = reports_of(m->reports, p->id);

@@ -47,7 +47,7 @@ struct sys {
     struct sys_sub subs[ARRAY_COUNT(sys_rows)];
     struct list users;
     struct env_timer statsz, reload;
-    char reload_reply[SYS_SUBJECT_BYTES]; /* who asked for a reload; empty: nobody */
+    char reload_reply[SYS_SUBJECT_BYTES]; /* Reply subject of a pending reload; "": none. */
     uint64_t seq;
     struct sys_replies replies;
     struct map changed; /* Accounts whose number of clients has changed, by address. */
@@ -102,7 +102,7 @@ static bool filter_one(const char *wanted, const char *have, bool exact)
     return exact ? strcmp(wanted, have) == 0 : strstr(have, wanted) != NULL;
 }
 
-/* Each tag that is asked for must be here. */
+/* Returns true if this server has every tag that the request names. */
 static bool filter_tags(const struct broker_options *o, const struct monitor_query *q)
 {
     for (size_t i = 0; i < q->count; i++) {
@@ -114,7 +114,7 @@ static bool filter_tags(const struct broker_options *o, const struct monitor_que
     return true;
 }
 
-/* Is this server one of those that the request is for? The others stay silent. */
+/* Returns true if the request selects this server. Other servers do not reply. */
 static bool filter_passes(const struct sys *s, struct monitor_query *q)
 {
     const struct broker_options *o = s->m->o;
@@ -129,7 +129,7 @@ static bool filter_passes(const struct sys *s, struct monitor_query *q)
 
 /* ---- what is done to one server, which is named ---- */
 
-/* Each answers with "", what is wrong, or NULL: later. */
+/* A handler returns "" for success, an error text, or NULL if it replies later. */
 struct order_row {
     const char *what;
     const char *(*obey)(struct sys *s, const struct message *m, struct monitor_query *q);
@@ -159,7 +159,7 @@ static const char *send_away(struct sys *s, const struct message *m, struct moni
     return "";
 }
 
-/* Subscriptions come and go by a reload: not while a message is delivered to one. */
+/* Runs from a timer: a reload changes subscriptions, which must not happen during a delivery. */
 static void on_reload(struct env_timer *t)
 {
     struct sys *s = CONTAINER_OF(t, struct sys, reload);
@@ -375,7 +375,7 @@ static void write_permissions(const struct permissions *p, struct json_out *j)
     json_out_object_end(j);
 }
 
-/* With a JWT both have a name beside their key, and an end. */
+/* Writes the names and the expiry that the JWTs of the account and the user give. */
 static void write_names(struct sys *s, const struct conn *c, struct json_out *j)
 {
     const struct claims_user *u = c->identity.claims;

@@ -9,11 +9,11 @@ struct sys;
 
 struct sys *sys_new(struct monitor *m);
 void sys_free(struct sys *s);
-/* Accounts may have been added by a reload. */
+/* Serves USER.INFO in the accounts that a reload has added. */
 void sys_accounts(struct sys *s);
-/* A client logged in, or is about to go, or was denied. */
+/* Publishes the event for a client that has logged in, is disconnecting, or was denied. */
 void sys_client_event(struct sys *s, const struct conn *c, bool connected);
-/* Who sends a request to another account, as an object: its account alone, or all with share. */
-/* The member "server" of events. */
+/* Writes the member "server" of events and replies. */
 void sys_server(struct sys *s, struct json_out *j);
+/* Describes the sender of a request to another account: its account, or with `share` the client. */
 void sys_request_info(struct sys *s, const struct conn *c, bool share, struct writer *w);

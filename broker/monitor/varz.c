@@ -41,7 +41,7 @@ static void varz_limits(struct monitor *m, struct json_out *j)
     json_out_u64(j, "max_pending", o->max_pending);
 }
 
-/* Of one listener; 2 s is what a handshake would have without. */
+/* Writes a listener's handshake timeout, by default 2 s, and its certificate's expiry. */
 static void varz_tls(const struct tls_conf *tls, struct json_out *j)
 {
     json_out_double(j, "tls_timeout", tls == NULL ? 2 : (double)tls_conf_timeout_ns(tls) / 1e9);
@@ -49,8 +49,8 @@ static void varz_tls(const struct tls_conf *tls, struct json_out *j)
     json_out_time(j, "tls_cert_not_after", tls_conf_expires_s(tls) * (int64_t)NS_PER_S);
 }
 
-/* KEDA takes them for all nodes, this one too, and asks each whether it leads: by the name in front
- * of the first dot. */
+/* Lists the routes as configured, including this node: KEDA derives the names of all nodes from
+ * them, and asks each whether it leads. */
 static void varz_routes_given(const struct broker_options *o, struct json_out *j)
 {
     char address[300];
@@ -76,7 +76,7 @@ static void varz_cluster(struct monitor *m, struct json_out *j)
     json_out_object_end(j);
 }
 
-/* Listeners of other protocols: empty where there are none. */
+/* Writes the listeners of other protocols; an empty object for each that is off. */
 static void varz_others(struct monitor *m, struct json_out *j)
 {
     const struct {
