@@ -166,7 +166,7 @@ void accountz_write_stats(const struct account *a, struct json_out *j)
     json_out_u64(j, "num_subscriptions", a->subs);
     monitor_traffic(j, "sent", a->out_msgs, a->out_bytes);
     monitor_traffic(j, "received", a->in_msgs, a->in_bytes);
-    json_out_u64(j, "slow_consumers", 0);
+    json_out_u64(j, "slow_consumers", a->slow_consumers);
 }
 
 int accountz_conns(struct monitor *m, struct monitor_query *q, struct json_out *j)

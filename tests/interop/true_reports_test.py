@@ -89,3 +89,17 @@ def test_routes_accounts_audit_and_balance(env):
     body = json.dumps({"placement": {"preferred": follower.name}})
     assert client.request("$JS.API.STREAM.LEADER.STEPDOWN.A", body, 10).json()["success"]
     servers.eventually(lambda: follower.metric("nats_gannet_raft_elections_total") > elections, 20, "an election")
+
+
+def test_slow_consumers_are_counted_for_their_account(env):
+    node = monitoring.Node(env, config="max_payload: 64KB\nmax_pending: 128KB\nwrite_deadline: 1s").start()
+    deaf, publisher = node.client(), node.client()
+    deaf.sub("flood")
+    deaf.flush()
+
+    def counted():
+        for _ in range(20):
+            publisher.pub("flood", bytes(60_000))
+        return node.json("/accstatz?acc=APP")["account_statz"][0]["slow_consumers"]
+
+    assert servers.eventually(counted, 40, "a slow consumer") == 1
