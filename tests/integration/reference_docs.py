@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""Writes the manual's tables of log codes, exit statuses, limits and API endpoints from the source.
+
+usage: tests/integration/reference_docs.py
+
+manual_test.py checks that the pages in the repository are up to date.
+"""
+
+import pathlib
+import re
+from collections.abc import Iterable
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+DOCS = ROOT / "deploy/docs"
+FOLDERS = ("cmd", "broker", "cluster", "raft", "store")
+MARK = "<!-- The rest of this page is written by tests/integration/reference_docs.py. -->\n"
+LIMITS_H = "store/base/limits.h"
+
+EXITS = {
+    "EXIT_USAGE": "The flags or the config are wrong, or the node cannot start with them.",
+    "EXIT_BUG": "An internal check failed.",
+    "EXIT_MEMORY": "The node could not get memory or a thread.",
+    "EXIT_DISK": "A read, write or sync failed.",
+    "EXIT_CORRUPT": "The store is corrupt, or was not written by Gannet.",
+    "EXIT_RAFT": "Raft cannot continue safely on this node.",
+    "EXIT_FENCED": "Another process runs under this node's name.",
+}
+
+# Section, then rows of file, constant and what it limits. Every constant of limits.h needs a row.
+LIMITS = {
+    "Messages": (
+        (LIMITS_H, "LIMIT_PAYLOAD_BYTES", "highest `max_payload`"),
+        (LIMITS_H, "LIMIT_CONTROL_LINE_BYTES", "highest `max_control_line`"),
+        (LIMITS_H, "LIMIT_HEADER_BYTES", "headers of a stored message"),
+        (LIMITS_H, "LIMIT_SUBJECT_BYTES", "a subject in a stream's config, a filter, or the result of a transform"),
+        ("broker/js/stream/atomic.c", "ATOMIC_MESSAGES_MAX", "messages of an atomic batch"),
+        (LIMITS_H, "LIMIT_ATOMIC_BYTES", "size of an atomic batch"),
+        ("broker/js/stream/atomic.c", "ATOMIC_PER_STREAM", "open atomic batches of a stream, on each node"),
+        ("broker/js/stream/atomic.c", "ATOMIC_PER_NODE", "open atomic batches of a node"),
+        ("broker/js/stream/atomic.c", "ATOMIC_TOTAL_BYTES", "size of a node's open atomic batches"),
+        ("broker/js/stream/fast.c", "FAST_PER_STREAM", "open fast batches of a stream, on each node"),
+    ),
+    "Streams and consumers": (
+        (LIMITS_H, "LIMIT_NAME_BYTES", "name of a stream or consumer"),
+        ("store/state/stream_fields.c", "LIST_MAX", "subjects in a stream's config; sources of a stream"),
+        ("store/state/stream_rules.c", "TRANSFORMS_MAX", "subject transforms of a source or mirror"),
+        ("store/state/transform.h", "TRANSFORM_TOKENS_MAX", "tokens on either side of a transform"),
+        ("store/state/consumer_fields.c", "FILTERS_MAX", "filters of a consumer"),
+        ("store/state/fields.c", "OVERLAPPING_MAX", "filters of a consumer, if any two of them overlap"),
+        ("store/state/stream_fields.c", "DESCRIPTION_BYTES_MAX", "description of a stream"),
+        ("store/state/consumer_fields.c", "DESCRIPTION_BYTES_MAX", "description of a consumer"),
+        ("store/state/stream_fields.c", "METADATA_BYTES_MAX", "metadata of a stream"),
+        ("store/state/consumer_fields.c", "METADATA_BYTES_MAX", "metadata of a consumer"),
+        ("broker/js/api/direct.c", "DIRECT_MULTI_MAX", "subjects in the answer to one `multi_last` get"),
+        ("broker/js/api/js_info.c", "INFO_DELETED_MAX", "deleted sequences that a stream's info lists"),
+        ("broker/js/common/js.h", "JS_TRANSFERS_MAX", "running stream backups of an account on a node; also restores"),
+    ),
+    "Accounts and configs": (
+        ("broker/core/imports.h", "IMPORTS_DEPTH_MAX", "accounts that one message passes through"),
+        ("broker/core/imports.h", "IMPORTS_REPLIES_MAX", "unanswered imported requests of an account, on each node"),
+        ("broker/auth/jwt.h", "JWT_BYTES_MAX", "a JWT"),
+        ("cmd/conf/conf_text.h", "CONF_TEXT_BYTES_MAX", "a config file"),
+    ),
+    "Cluster": (
+        (LIMITS_H, "LIMIT_VOTERS", "voters"),
+        ("raft/membership.h", "MEMBERSHIP_COUNT_MAX", "members with JetStream: voters and standbys"),
+    ),
+    "Internal": (
+        (LIMITS_H, "LIMIT_BATCH_BYTES", "a Raft entry, unless one command is larger"),
+        (LIMITS_H, "LIMIT_ENTRY_BYTES", "a Raft entry with one large command"),
+        (LIMITS_H, "LIMIT_LOG_ENTRIES", "entries in the Raft log"),
+        (LIMITS_H, "LIMIT_FRAME_BYTES", "a frame between nodes"),
+        (LIMITS_H, "LIMIT_STREAM_CHUNK_BYTES", "a chunk of log entries between nodes"),
+        (LIMITS_H, "LIMIT_PEER_WINDOW_BYTES", "unacknowledged log entries to one follower"),
+        (LIMITS_H, "LIMIT_TABLES_SHARE", "a RocksDB keeps open at most the limit of open files divided by this"),
+    ),
+}
+
+
+def read(path: str) -> str:
+    return (ROOT / path).read_text()
+
+
+def table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
+    lines = ["| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |\n" for row in (head, *rows)]
+    return "\n" + lines[0] + "|---" * len(head) + "|\n" + "".join(lines[1:])
+
+
+def log_codes() -> dict[str, list[str]]:
+    """Returns word, meaning and action by the name of each code."""
+    string = r'"(?:[^"\\]|\\.)*"'
+    codes = {}
+    for path in sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("*_codes.h")):
+        for name, rest in re.findall(r"^LOGGER_CODE(?:_UNDER)?\((\w+),(.*?)\);$", path.read_text(), re.S | re.M):
+            arguments = re.findall(rf"(?:{string}\s*)+", rest)
+            texts = ["".join(part[1:-1] for part in re.findall(string, a)).replace('\\"', '"') for a in arguments]
+            word, *wider, meaning, action = texts
+            codes[name] = [word, meaning + "".join(f" `{code}` follows it on the line." for code in wider), action]
+    return codes
+
+
+def log_codes_table() -> str:
+    rows = ((f"`{word}`", meaning, action) for word, meaning, action in sorted(log_codes().values()))
+    return table(("code", "meaning", "what to do"), rows)
+
+
+def exits_table() -> str:
+    codes = log_codes()
+    code_of = dict(re.findall(r"case (EXIT_\w+):.*?return LOG_(\w+);", read("store/base/check.c"), re.S))
+    statuses = re.findall(r"^ +(EXIT_\w+) = (\d+),", read("store/base/check.h"), re.M)
+    rows = [(status, EXITS[name], f"`{codes[code_of[name]][0]}`") for name, status in statuses]
+    return table(("status", "meaning", "log code"), [("0", "The node was asked to stop.", ""), *rows])
+
+
+def limit_value(path: str, name: str) -> str:
+    define = re.search(rf"^#define {name} +(.*?) *(/\*.*)?$", read(path), re.M)
+    if define is None:
+        raise ValueError(f"{path} does not define {name}: correct its row in LIMITS")
+    if size := re.fullmatch(r"([KMG])IB\((\d+)\)", define[1]):
+        return f"{size[2]} {size[1]}iB"
+    number = re.fullmatch(r"\(?(\d+)u?(?: << (\d+))?\)?", define[1])
+    if number is None:
+        raise ValueError(f"{path}: the value of {name} is not a number or a size")
+    return f"{int(number[1]) << int(number[2] or 0):,}" + (" bytes" if "BYTES" in name else "")
+
+
+def limits_tables() -> str:
+    listed = {name for rows in LIMITS.values() for _, name, _ in rows}
+    if missing := set(re.findall(r"^#define (LIMIT_\w+)", read(LIMITS_H), re.M)) - listed:
+        raise ValueError(f"add rows to LIMITS for {sorted(missing)}")
+    head = ("what", "at most", "constant")
+    return "".join(
+        f"\n## {title}\n" + table(head, ((what, limit_value(path, name), f"`{name}`") for path, name, what in rows))
+        for title, rows in LIMITS.items()
+    )
+
+
+def endpoints_table() -> str:
+    """Lists the rows of api.c by their first token, without the tokens for names."""
+    families: dict[str, dict[str, None]] = {}
+    for subject in re.findall(r'^    \{"([A-Z][A-Z_.*>]*)",', read("broker/js/api/api.c"), re.M):
+        first, _, rest = subject.rstrip(".*>").partition(".")
+        families.setdefault(first, {})[f"`{rest}`" if rest else ""] = None
+    return table(("after `$JS.API.`", "requests"), ((f"`{name}`", ", ".join(rest)) for name, rest in families.items()))
+
+
+def generate() -> dict[pathlib.Path, str]:
+    """Returns what each page should contain."""
+    tables = {
+        DOCS / "log-codes.md": log_codes_table(),
+        DOCS / "exit-statuses.md": exits_table(),
+        DOCS / "limits.md": limits_tables(),
+        DOCS / "compatibility.md": endpoints_table(),
+    }
+    return {page: page.read_text().split(MARK)[0] + MARK + rest for page, rest in tables.items()}
+
+
+if __name__ == "__main__":
+    for page, text in generate().items():
+        page.write_text(text)
