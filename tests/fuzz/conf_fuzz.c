@@ -1,6 +1,6 @@
 /* conf_fuzz.c - a config file: text to tree, tree to configuration. What parses is dumped too: the
  * walk of a tree must be as bounded as its making.
- * Words: cmd/conf*.c */
+ * Words: cmd/conf/conf*.c */
 #include <stddef.h>
 #include <stdint.h>
 
