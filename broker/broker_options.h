@@ -60,6 +60,7 @@ struct broker_options {
     size_t route_count;
     const char *domain;       /* JetStream's; NULL: none */
     bool js_lenient;          /* unknown members of JetStream's configs are ignored */
+    bool js_long_acks;        /* Ack subjects name the domain and the account. */
     const char *host;         /* client listener */
     int port;                 /* 0: any; the real one is in broker_port */
     struct tls_conf *tls;     /* of clients; NULL: none. A reload may exchange it. */

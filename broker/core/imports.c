@@ -244,6 +244,12 @@ static bool keeps_reply(struct text reply)
     return reply.bytes == 0 || subject_starts(reply, TEXT("$JS.ACK."));
 }
 
+/* A fast batch's reply subject carries the batch's state, so JetStream needs it unchanged. */
+static bool is_fast_batch(struct text reply)
+{
+    return reply.bytes > 4 && memcmp(reply.at + reply.bytes - 4, ".$FI", 4) == 0;
+}
+
 /* Deliveries and gets of JetStream are several answers to one request, whatever the export says. */
 static bool answers_often(struct text subject)
 {
@@ -327,7 +333,8 @@ static bool service_deliver(struct sub *s, const struct message *m)
     struct slice told = {0};
     if (wants_info(im, m, to)) told = with_info(im, &out);
     struct latency *l = latency_new(&im->imports->o, &im->latency, im->target, m, im->share);
-    if (keeps_reply(m->reply)) {
+    if (is_fast_batch(m->reply) && out.reply_account == NULL) out.reply_account = s->account;
+    if (keeps_reply(m->reply) || is_fast_batch(m->reply)) {
         latency_end(&im->imports->o, l, LATENCY_NO_REPLY, NULL);
     } else {
         a = answer_new(im->imports, im, m->reply);

@@ -22,6 +22,7 @@ struct message {
     struct slice owner;
     struct conn *from;     /* publishing connection; NULL: inside */
     struct trace *trace;   /* core/trace.h; NULL: nobody follows it */
+    struct account *reply_account; /* Where a fast batch's acks go after an import; NULL: `account`. */
     bool imported;         /* it comes from another account */
     bool streamed;         /* by a stream's import: it goes no further */
     bool answer;           /* JetStream's or the system's: nobody is asked by it */

@@ -316,6 +316,15 @@ static void finish_websocket(struct conf_loader *l)
     }
 }
 
+static void finish_feature_flags(struct conf_loader *l)
+{
+    struct conf *c = l->conf;
+    const struct conf_node *long_acks = conf_tree_get(c->feature_flags, "js_ack_fc_v2");
+    check_pairs(l, c->feature_flags, false);
+    conf_load_check_members(l, "feature_flags", c->feature_flags);
+    if (long_acks != NULL) conf_value_bool(l, long_acks, &c->jetstream.long_acks);
+}
+
 /* To nats-server an empty string is the same as a key that is left out. Templates write them. */
 static void unset_empty_texts(struct conf_loader *l)
 {
@@ -357,6 +366,7 @@ int conf_finish(struct conf *c)
     if (c->listen.port == 0) c->listen.port = PORT_DEFAULT;
     unset_empty_texts(&l);
     check_pairs(&l, c->server_metadata, false);
+    finish_feature_flags(&l);
     if (c->max_connections <= 0)
         conf_value_warn(&l, NULL, "max_connections is %lld: no client can connect",
                         (long long)c->max_connections);

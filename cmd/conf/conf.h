@@ -114,12 +114,14 @@ struct conf_jetstream {
     int64_t memory_budget;           /* Bytes for caches and indexes; 0: a share of the machine's. */
     int64_t voter_wait_ns;
     bool strict;
+    bool long_acks; /* From feature_flags. */
     struct conf_js_limits limits;
 };
 struct conf_route {
     const char *host;
     int64_t port;
     const char *user, *password; /* NULL: none */
+    bool hostless;
 };
 struct conf_cluster {
     bool given;
@@ -163,7 +165,7 @@ struct conf {
     struct conf_listen listen;
     const char *server_name;
     struct conf_texts server_tags;
-    const struct conf_node *server_metadata;
+    const struct conf_node *server_metadata, *feature_flags;
     struct conf_listen http, https;
     const char *http_base_path;
     const char *pid_file, *ports_file_dir;

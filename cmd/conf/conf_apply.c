@@ -294,6 +294,7 @@ static void apply_jetstream(const struct conf *c,
     o->log_bytes_max = (uint64_t)js->raft_log_max;
     o->broker.domain = js->domain;
     o->broker.js_lenient = !js->strict;
+    o->broker.js_long_acks = js->long_acks;
     o->broker.js_max_ack_pending = js->limits.max_ack_pending;
     o->broker.js_max_request_batch = js->limits.max_request_batch;
     o->broker.js_duplicate_window_ns = js->limits.duplicate_window_ns;

@@ -37,6 +37,17 @@ static void check_port(struct conf_loader *l)
     }
 }
 
+/* Each node with such routes would find only itself, and store data as a cluster of its own. */
+static void check_hosts(struct conf_loader *l)
+{
+    const struct conf_cluster *k = &l->conf->cluster;
+    if (!l->conf->jetstream.enabled || k->route_count == 0) return;
+    for (size_t i = 0; i < k->route_count; i++) {
+        if (!k->routes[i].hostless || k->routes[i].port != k->listen.port) return;
+    }
+    problem(l, "no URL in cluster.routes has a host, so all lead to this node; name the others");
+}
+
 /* `permissions` inside `authorization` is the older spelling; the newer one wins. */
 static void finish_permissions(struct conf_loader *l)
 {
@@ -115,6 +126,7 @@ void conf_cluster_finish(struct conf_loader *l)
     check_names(l);
     finish_permissions(l);
     check_port(l);
+    check_hosts(l);
     finish_credentials(l);
     check_credentials(l);
 }

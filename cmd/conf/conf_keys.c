@@ -128,10 +128,12 @@ const struct conf_key conf_keys[] = {
     ACCEPTED("", "default_js_domain",              "it concerns leaf nodes"),
     ACCEPTED("", "no_sublist_cache|disable_sublist_cache", "the subject cache is bounded"),
     ACCEPTED("", "no_fast_producer_stall",         "a fast producer is slowed by its own socket"),
-    ACCEPTED("", "feature_flags",                  "there are none"),
+    KEY("", "feature_flags",                       NODE,   IN(conf, feature_flags),                NULL,       0, 0,                            LATER),
     ACCEPTED("", "resolver_tls",                   "accounts come from the file"),
     ACCEPTED("", "proxies",                        "connections from proxies are treated as any other"),
     REFUSED("", "proxy_protocol",                  "the PROXY protocol is not supported"),
+    PART("feature_flags", "js_ack_fc_v2"),
+    ACCEPTED("feature_flags", "js_api_reply_v2|js_raft_delete_range|js_snapshot_sources", "it switches internals of nats-server"),
     PART("resolver", "type"),
     ACCEPTED("resolver", "dir|allow_delete|hard_delete|limit|ttl|interval|timeout", "the MEMORY resolver stores and fetches nothing"),
 

@@ -286,7 +286,8 @@ static bool parse_url(struct arena *a, struct text text, struct conf_route *out)
     const char *host = NULL;
     int64_t port = out->port;
     bool has_port = strrchr(at, ':') != NULL && at[strlen(at) - 1] != ']';
-    if (!has_port && out->port != 0 && at[0] != 0) {
+    if (!has_port && out->port != 0) {
+        if (at[0] == 0) return true;
         bool bracketed = at[0] == '[' && at[strlen(at) - 1] == ']';
         if (bracketed) at[strlen(at) - 1] = 0;
         out->host = at + bracketed;
@@ -318,15 +319,20 @@ void conf_parse_cluster_listen(struct conf_loader *l, const struct conf_node *n,
 static void
 add_route(struct conf_loader *l, const struct conf_node *n, struct text url, struct conf_cluster *c)
 {
-    /* As in Go, a URL without a host (nats://:6222) leads to this machine. */
-    struct conf_route route = {.host = "127.0.0.1", .port = ROUTE_PORT};
+    struct conf_route route = {.port = ROUTE_PORT};
     if (!parse_url(&l->conf->arena, url, &route) || route.port <= 0 ||
-        strlen(route.host) > HOST_BYTES_MAX) {
+        (route.host != NULL && strlen(route.host) > HOST_BYTES_MAX)) {
         const char *sign = memrchr(url.at, '@', url.bytes); /* The password is not shown. */
         const char *shown = sign == NULL ? url.at : sign + 1;
         conf_value_error(l, n, "error parsing route url [\"%.*s\"]",
                          (int)(url.at + url.bytes - shown), shown);
         return;
+    }
+    if (route.host == NULL) { /* Usually a template's variable was empty. */
+        conf_value_warn(l, n, "a route's URL has no host; this node dials 127.0.0.1:%lld instead",
+                        (long long)route.port);
+        route.host = "127.0.0.1";
+        route.hostless = true;
     }
     struct conf_route *grown =
         arena_alloc(&l->conf->arena, (c->route_count + 1) * sizeof *c->routes);
