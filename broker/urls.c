@@ -47,7 +47,8 @@ static bool urls_update_kind(const struct urls *u, struct writer *urls, bool web
 
 bool urls_update(struct urls *u)
 {
-    if (u->o->cluster_name == NULL) return false;
+    /* Like nats-server, a node that has never had a peer lists no addresses. */
+    if (u->cluster == NULL || cluster_peer_next(u->cluster, NULL) == NULL) return false;
     bool changed = urls_update_kind(u, &u->clients, false);
     return urls_update_kind(u, &u->websocket, true) || changed;
 }

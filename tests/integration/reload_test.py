@@ -47,9 +47,18 @@ def test_a_node_that_starts_reloads_when_it_is_ready(env):
     assert node.running(), node.process.returncode
 
 
+def join_silently(env, node, port):
+    """Gives the node a peer without an address for clients. A lone node lists no addresses."""
+    env.server("--cluster_name", "c", "--cluster", f"nats://127.0.0.1:{servers.free_port()}", "--routes",
+               f"nats://127.0.0.1:{port}", "--no_advertise", name="peer", jetstream=False)
+    servers.eventually(lambda: "connect_urls" in node.client().info, 20, "the peer")
+
+
 def test_clients_are_told_of_nodes_or_not(env):
-    conf = reloadable(env, "cluster { name: c, listen: '127.0.0.1:%d', no_advertise: false }" % servers.free_port())
+    port = servers.free_port()
+    conf = reloadable(env, "cluster { name: c, listen: '127.0.0.1:%d', no_advertise: false }" % port)
     node = env.server("-c", conf, jetstream=False)
+    join_silently(env, node, port)
     client = node.client()
     assert client.info["connect_urls"]
     for now, before in (("true", "false"), ("false", "true")):
@@ -102,9 +111,11 @@ def test_with_a_log_that_cannot_be_written_nothing_is_reloaded(env):
 
 
 def test_what_a_chart_changes_needs_no_restart(env):
+    port = servers.free_port()
     conf = reloadable(env, SYSTEM + "client_advertise: 'a:1'\njetstream { max_file_store: 10GB, store_dir: '%s/s' }\n"
-                      "cluster { name: c, listen: '127.0.0.1:%d' }\n" % (env.folder, servers.free_port()))
+                      "cluster { name: c, listen: '127.0.0.1:%d' }\n" % (env.folder, port))
     node = env.server("-c", conf, jetstream=False)
+    join_silently(env, node, port)
     client, system = node.client(), node.client(user="s", **{"pass": "s"})
     assert client.info["connect_urls"] == ["a:1"]
     change(conf, "'a:1'\njetstream { max_file_store: 10GB", "'b:2'\njetstream { max_file_store: 20GB")

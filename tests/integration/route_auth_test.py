@@ -123,9 +123,23 @@ def test_the_common_name_is_no_host_name_and_insecure_skips_the_check(env):
 
 
 def test_a_url_without_a_host_leads_to_this_machine(env):
+    env.only_gannet()
     port = servers.free_port()
     start(env, f"cluster {{ name: c, host: 127.0.0.1, port: {port} }}", "seed")
-    dials(env, "n2", f"nats://:{port}").wait_peers(1)
+    node = dials(env, "n2", f"nats://:{port}")
+    node.wait_peers(1)
+    assert "has no host" in node.log()
+    for routes, status in (["nats://:6222", "nats://"], 1), (["nats://", "nats://b.example:6222"], 0):
+        assert check(env, "server_name: a\njetstream {}\n" + member(6222, routes))[0] == status
+
+
+def test_a_node_lists_client_addresses_once_it_has_a_peer(env):
+    port = servers.free_port()
+    seed = start(env, member(port), "seed")
+    client = seed.client()
+    assert "connect_urls" not in client.info and "connect_urls" not in seed.get("/varz")
+    dials(env, "n2", f"nats://127.0.0.1:{port}")
+    client.wait(lambda: len(client.info.get("connect_urls", [])) == 2, 20, "both addresses")
 
 
 def test_a_node_is_dialled_at_the_address_that_it_advertises(env):

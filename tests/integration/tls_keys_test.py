@@ -88,6 +88,7 @@ class Port:
 
 @everywhere
 def test_verify_and_pinned_certs(env, ca, place):
+    env.only_gannet()
     port = Port(env, ca, place, "verify: true")
     assert [port.admits(shows) for shows in ("app", "second", "stranger", None)] == [True, True, False, False]
     port.node.reload(port.config(f'verify: true, pinned_certs: ["{certs.digest_of_key(ca.app[0])}"]'))

@@ -45,6 +45,7 @@ class Node(servers.Server):
     def wait_ready(self, timeout: float = WAIT_S) -> None:
         servers.eventually(lambda: not self.running() or self.listens(), timeout, f"the start of {self.name}")
         assert self.running(), self.log()
+        self.get("/varz")  # The server opens all its ports before it answers.
 
     def listens(self) -> bool:
         for port in self.monitor, self.port:
