@@ -43,6 +43,7 @@ static int load_level(struct state *s, struct text key, struct reader *r)
 {
     (void)key;
     s->level = reader_u32(r);
+    if (s->level >= STORE_LEVEL_INDEXED) store_upgrade(s->store);
     if (s->level <= level_build.speaks) return 0;
     LOG_CODE(ERR, LOG_LEVEL, LEVEL_REFUSAL, s->level, level_build.speaks);
     return E_VERSION;

@@ -90,8 +90,11 @@ bool js_info_subjects(struct js_info_subjects *i,
                       uint64_t offset)
 {
     if (i->list.stream != s->id) js_info_subjects_free(i); /* another one has its name now */
+    i->list.offset = offset;
+    i->list.page = INFO_SUBJECTS_PAGE;
     if (!subject_list_find(&i->list, r, s, &filter, 1)) return false;
     if (i->page.base == NULL) {
+        i->total = i->list.before;
         writer_init(&i->page, 1024);
         json_out_init(&i->json, &i->page, false);
         json_out_object(&i->json, NULL);
@@ -99,6 +102,8 @@ bool js_info_subjects(struct js_info_subjects *i,
     for (size_t n = 0; n < INFO_SUBJECTS_PART; n++) {
         const struct subject_listed *next = subject_list_next(&i->list);
         if (next == NULL) {
+            i->total += i->list.after;
+            i->list.after = 0;
             json_out_object_end(&i->json);
             return true;
         }
