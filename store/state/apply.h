@@ -82,6 +82,7 @@ struct apply_entry {
     struct reader commands; /* The rest of the current batch. */
     node_id origin;         /* The current batch's node, with its incarnation and number. */
     uint64_t incarnation, number;
+    unsigned ready;      /* Commands ahead that need no disk (apply_ready.h). */
     unsigned prefetched; /* Commands ahead whose rows were asked for. */
 };
 
@@ -116,6 +117,8 @@ struct state {
     uint64_t deadlines_changed; /* TTLs that were added or expired since the last flush. */
     struct writer terminations; /* apply_remove_report */
     bool purging;     /* the command at hand is a purge */
+    bool waits_for_disk;
+    uint64_t loop_reads, warm_commands; /* apply_ready.c */
     bool flushing;
     void (*flush_done)(void *ctx, struct store_at at);
     void *flush_ctx;

@@ -70,7 +70,7 @@ void apply_clock_refresh(struct stream *s)
     }
     if (first != NULL) due = first->due_ns;
     if (s->config.max_age_ns > 0) {
-        struct store_counts counts = stream_counts(s);
+        struct store_counts counts = store_stream_counts(s->store);
         int64_t time_ns = INT64_MAX;
         if (s->apply->age_from <= counts.first)
             time_ns = counts.msgs > 0 ? counts.first_ns : INT64_MAX;

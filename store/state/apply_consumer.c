@@ -413,13 +413,13 @@ void apply_consumer_deliver_ahead(struct apply *a, struct reader fields)
 static uint64_t ack_late(struct consumer *c, stream_seq seq)
 {
     struct stream *s = c->stream;
-    struct store_msg m;
+    struct store_head m;
     if (consumer_settle(c, seq)) {
         retention_release(s, seq);
         return 1;
     }
     if (s->config.retention == RETENTION_LIMITS || seq > c->delivered.sseq) return 0;
-    int rc = store_get(s->store, seq, &s->state->cursor, &m);
+    int rc = store_peek(s->store, seq, &s->state->cursor, &m);
     apply_read(rc);
     if (rc == 0 && consumer_matches(c, m.subject)) retention_release(s, seq);
     return 0;

@@ -3,13 +3,17 @@
  * Apply takes a batch only if its number is its origin's next. Any other batch was applied before
  * or came too early, and its origin sends it again: apply skips it and reports nothing.
  *
- * Apply pauses when the caller's share of work is used up. Where it pauses changes no outcome:
+ * Apply pauses when the caller's share of work is used up, and while the disk is read for the
+ * next commands. Where it pauses changes no outcome:
  * every command sees the same state. While an entry is half applied the state can be read but not
  * flushed, because a flush describes exactly one log index. */
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/state/apply.h"
+#include "store/state/apply_ready.h"
 
+#define PAGE_WORK 8            /* A page or a read counts as so many rows. */
+#define BYTES_PER_WORK 4096    /* Of the blocks that cursors enter. */
 #define PREFETCH_SUBJECTS 1024 /* fewer are in the cache anyway */
 
 /* What the next commands' subjects will touch. Stops at what isn't a publish to a stream of many
@@ -85,7 +89,7 @@ static void batch_begin(struct state *s)
     e->origin = b.node;
     e->incarnation = b.incarnation;
     e->number = b.number;
-    e->prefetched = 0;
+    e->prefetched = e->ready = 0;
     WATCH_ORIGIN(s, batch, b.node, b.incarnation, b.number);
     if (b.bytes == 0) WATCH_ORIGIN(s, batch_done);
 }
@@ -95,6 +99,7 @@ static void command_next(struct state *s, struct slice payload)
     struct apply_entry *e = &s->entry;
     if (e->prefetched == 0) e->prefetched = prefetch(s, e->commands);
     e->prefetched--;
+    e->ready--;
     uint32_t bytes = reader_u32(&e->commands);
     struct reader fields = reader_sub(&e->commands, bytes);
     uint8_t type = reader_u8(&fields);
@@ -112,10 +117,13 @@ bool state_apply_some(struct state *s, struct store_at at, struct slice payload,
     CHECK_EQ(e->index, at.index);
     while (reader_left(&e->commands) > 0 || reader_left(&e->batches) > 0) {
         if (state_work(s) >= until) return false;
-        if (reader_left(&e->commands) > 0)
-            command_next(s, payload);
-        else
+        if (reader_left(&e->commands) == 0) {
             batch_begin(s);
+            continue;
+        }
+        if (e->ready == 0) e->ready = apply_ready(s, e->commands);
+        if (e->ready == 0) return false;
+        command_next(s, payload);
     }
     e->index = 0;
     s->at = at;
@@ -135,7 +143,8 @@ bool state_paused(const struct state *s)
 
 uint64_t state_work(const struct state *s)
 {
-    return s->work;
+    struct store_work w = store_work(s->store);
+    return s->work + w.rows + PAGE_WORK * (w.pages + w.loop_reads) + w.bytes / BYTES_PER_WORK;
 }
 
 void state_pass(struct state *s, log_index index, log_term term)

@@ -36,10 +36,10 @@ stream_seq apply_publish_last(struct stream *s, struct text subject)
         apply_read(rc);
         return rc == 0 ? row.last : 0;
     }
-    struct store_msg m;
-    int rc = store_last(s->store, subject, 0, &s->state->cursor, &m);
+    stream_seq seq = 0;
+    int rc = store_last_seq(s->store, subject, &seq);
     apply_read(rc);
-    return rc == 0 ? m.seq : 0;
+    return rc == 0 ? seq : 0;
 }
 
 static int check_expectations(struct apply *a, struct stream *s, const struct command_publish *c)
@@ -95,12 +95,12 @@ static uint64_t bytes_of(const struct command_publish *c)
 /* The size of the message that this one pushes out by the limit per subject. */
 static uint64_t bytes_replaced(struct stream *s, struct text subject)
 {
-    struct store_msg m;
+    struct store_head m;
     stream_seq seq;
     int rc = store_subject_first(s->store, subject, &seq);
-    if (rc == 0) rc = store_get(s->store, seq, &s->state->cursor, &m);
+    if (rc == 0) rc = store_peek(s->store, seq, &s->state->cursor, &m);
     apply_read(rc);
-    return rc == 0 ? store_msg_bytes(&m) : 0;
+    return rc == 0 ? m.bytes : 0;
 }
 
 /* Is a message too many on its subject? Not one that takes the place of all that are there. */

@@ -88,8 +88,8 @@ static void tell(struct stream *s, stream_seq seq, struct text subject)
 /* The subject is borrowed from the store and dies with the message, so consumers are told first. */
 static bool remove_with_subject(struct stream *s, stream_seq seq)
 {
-    struct store_msg m;
-    int rc = store_get(s->store, seq, &s->state->cursor, &m);
+    struct store_head m;
+    int rc = store_peek(s->store, seq, &s->state->cursor, &m);
     apply_read(rc);
     if (rc != 0) return false;
     tell(s, seq, m.subject);
@@ -176,18 +176,19 @@ uint64_t apply_remove_matching(struct stream *s,
                                stream_seq below,
                                uint64_t max)
 {
-    struct store_msg m;
+    struct store_head m;
+    struct filter_set filters = filter_set_of(&filter, 1);
     uint64_t count = 0, before = store_stream_bytes(s->store);
     while (count < max && *from < below && bulk_allowed(s)) {
         stream_seq at = *from;
-        int rc = store_next(s->store, &at, &filter, 1, SCAN_MAX, &s->state->cursor, &m);
+        int rc = store_next_head(s->store, &at, &filters, SCAN_MAX, &s->state->cursor, &m);
         apply_read(rc == E_AGAIN ? 0 : rc);
         *from = rc == 0 ? m.seq : at;
         if (rc == E_AGAIN) continue;
         if (rc != 0) *from = below;
         if (*from >= below) break;
         *from = m.seq + 1;
-        bulk_charge(s, 1, store_msg_bytes(&m));
+        bulk_charge(s, 1, m.bytes);
         if (!BUG_PURGE_NOT_COUNTED) tell(s, m.seq, m.subject);
         rc = store_remove(s->store, *from - 1);
         apply_read(rc);

@@ -381,8 +381,9 @@ static void purge_all(struct apply *a, struct stream *s, stream_seq below)
  * far a look comes, and a few messages in a long stream take a few commands. */
 static stream_seq purge_on_from(struct stream *s, struct text filter, stream_seq from)
 {
-    struct store_msg m;
-    int rc = store_next(s->store, &from, &filter, 1, PURGE_MAX, &s->state->cursor, &m);
+    struct store_head m;
+    struct filter_set filters = filter_set_of(&filter, 1);
+    int rc = store_next_head(s->store, &from, &filters, PURGE_MAX, &s->state->cursor, &m);
     return rc == 0 ? m.seq : from;
 }
 
@@ -390,12 +391,13 @@ static stream_seq purge_on_from(struct stream *s, struct text filter, stream_seq
  * The result is the same on every replica. */
 static stream_seq purge_kept(struct stream *s, struct text filter, stream_seq from)
 {
-    struct store_msg m;
+    struct store_head m;
+    struct filter_set filters = filter_set_of(&filter, 1);
     stream_seq end = stream_counts(s).last + 1;
     if (end > from + PURGE_MAX) end = from + PURGE_MAX;
     int rc = E_AGAIN;
     while (rc == E_AGAIN && from < end) {
-        rc = store_next(s->store, &from, &filter, 1, PURGE_MAX, &s->state->cursor, &m);
+        rc = store_next_head(s->store, &from, &filters, PURGE_MAX, &s->state->cursor, &m);
     }
     apply_read(rc == E_AGAIN ? 0 : rc);
     return rc == 0 && m.seq < end ? m.seq : end;

@@ -198,12 +198,13 @@ static bool surplus(struct stream *s, struct text subject)
 /* Sweeps [from, end) while the allowance lasts. Returns where the next piece starts. */
 static stream_seq sweep_piece(struct stream *s, stream_seq from, stream_seq end)
 {
-    struct store_msg m;
+    struct store_head m;
+    struct filter_set all = filter_set_of(NULL, 0);
     while (from < end) {
-        int rc = store_next(s->store, &from, NULL, 0, SCAN_MAX, &s->state->cursor, &m);
+        int rc = store_next_head(s->store, &from, &all, SCAN_MAX, &s->state->cursor, &m);
         /* How far a scan came depends on the layout, so it must not end the piece. */
         while (rc == E_AGAIN)
-            rc = store_next(s->store, &from, NULL, 0, SCAN_MAX, &s->state->cursor, &m);
+            rc = store_next_head(s->store, &from, &all, SCAN_MAX, &s->state->cursor, &m);
         apply_read(rc);
         if (rc != 0 || m.seq >= end) { /* A gap takes no pieces, whatever its width. */
             if (state_level(s->state) < LEVEL_SWEEP) return end;
@@ -214,7 +215,7 @@ static stream_seq sweep_piece(struct stream *s, stream_seq from, stream_seq end)
         if (surplus(s, m.subject) || retention_obsolete(s, m.seq, m.subject))
             (void)apply_remove(s, from - 1, NULL);
         else
-            bulk_charge(s, 1, store_msg_bytes(&m));
+            bulk_charge(s, 1, m.bytes);
     }
     return end;
 }

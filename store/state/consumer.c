@@ -27,7 +27,7 @@ struct consumer *consumer_new(struct stream *s, struct consumer_config *config, 
     c->stream = s;
     c->config = *config;
     *config = (struct consumer_config){0};
-    c->name = consumer_config_name(&c->config);
+    consumer_config_taken(c);
     c->created_ns = now_ns;
     return c;
 }
@@ -38,6 +38,7 @@ void consumer_free(struct consumer *c)
     audience_remove(c);
     consumer_config_free(&c->config);
     slice_release(&c->config_json);
+    filter_set_free(&c->filters);
     free(c->pending_base);
     given_up_clear(&c->given_up);
     free(c->last_per_subject);
@@ -47,14 +48,26 @@ void consumer_free(struct consumer *c)
 
 /* ---- filters ---- */
 
+static struct filter_set filters_of(const struct consumer *c)
+{
+    if (c->filters.sorted != NULL) return c->filters;
+    return filter_set_of(c->config.filters, c->config.filter_count);
+}
+
+void consumer_config_taken(struct consumer *c)
+{
+    c->name = consumer_config_name(&c->config);
+    filter_set_free(&c->filters);
+    c->filters = (struct filter_set){0};
+    if (c->config.filter_count > 1)
+        filter_set_init(&c->filters, c->config.filters, c->config.filter_count);
+}
+
 bool consumer_matches(const struct consumer *c, struct text subject)
 {
     if (c->config.filter_count == 0) return true;
-    for (size_t i = 0; i < c->config.filter_count; i++) {
-        struct text filter = c->config.filters[i];
-        if (text_equal(filter, subject) || subject_match(filter, subject)) return true;
-    }
-    return false;
+    struct filter_set filters = filters_of(c);
+    return filter_set_match(&filters, subject);
 }
 
 /* ---- start ---- */
@@ -62,7 +75,7 @@ bool consumer_matches(const struct consumer *c, struct text subject)
 /* The list goes before what came since; with it, it is known where the consumer stands. */
 static void take_list(struct consumer *c)
 {
-    stream_seq first = store_stream_counts(c->stream->store).first;
+    stream_seq first = store_stream_totals(c->stream->store).first;
     c->num_pending += latest_take(c->latest, &c->last_per_subject, &c->last_count);
     c->latest = NULL;
     if (c->last_count == 0) return;
@@ -97,16 +110,14 @@ static void place_last_per_subject(struct consumer *c, struct store_counts count
 
 static int last_match(struct consumer *c, stream_seq *best)
 {
-    struct store_cursor cursor = {0};
-    struct store_msg m;
     int rc = 0;
     *best = 0;
     for (size_t i = 0; i < c->config.filter_count && rc == 0; i++) {
-        rc = store_last(c->stream->store, c->config.filters[i], 0, &cursor, &m);
-        if (rc == 0 && m.seq > *best) *best = m.seq;
+        stream_seq seq = 0;
+        rc = store_last_seq(c->stream->store, c->config.filters[i], &seq);
+        if (rc == 0 && seq > *best) *best = seq;
         if (rc == E_NOTFOUND) rc = 0;
     }
-    store_cursor_close(&cursor);
     return rc;
 }
 
@@ -118,7 +129,7 @@ static stream_seq start_at(const struct consumer *c, stream_seq seq)
     stream_seq limit = INT64_MAX;
     bool watcher = c->config.durable_name.bytes == 0 && c->config.ack_policy == ACK_POLICY_NONE;
     if (watcher || c->local || state_level(c->stream->state) < LEVEL_CONSUMERS)
-        limit = store_stream_counts(c->stream->store).last + 1;
+        limit = store_stream_totals(c->stream->store).last + 1;
     return seq < limit ? seq : limit;
 }
 
@@ -154,7 +165,7 @@ static int start_before(struct consumer *c, struct store_counts counts, stream_s
 
 int consumer_place(struct consumer *c)
 {
-    struct store_counts counts = store_stream_counts(c->stream->store);
+    struct store_counts counts = store_stream_totals(c->stream->store);
     int rc = 0;
     bool listed = c->config.deliver_policy == DELIVER_LAST_PER_SUBJECT;
     if (listed)
@@ -187,7 +198,7 @@ uint64_t consumer_pending_most(const struct consumer *c)
 int consumer_count_on(struct consumer *c)
 {
     struct store_span *rest = &c->uncounted, part;
-    stream_seq first = store_stream_counts(c->stream->store).first;
+    stream_seq first = store_stream_totals(c->stream->store).first;
     uint64_t count;
     if (c->latest != NULL) {
         list_on(c, LIST_PAGES);
@@ -309,7 +320,7 @@ int consumer_configure(struct consumer *c, struct consumer_config *to)
     consumer_config_free(&c->config);
     c->config = *to;
     *to = (struct consumer_config){0};
-    c->name = consumer_config_name(&c->config);
+    consumer_config_taken(c);
     if (same) return 0;
     c->refiltered++;
     audience_remove(c);
@@ -363,10 +374,10 @@ int consumer_next(struct consumer *c,
         if (rc != E_NOTFOUND) return rc;
     }
     stream_seq from = (after > c->resume ? after : c->resume) + 1;
-    stream_seq last = store_stream_counts(c->stream->store).last;
+    stream_seq last = store_stream_totals(c->stream->store).last;
+    struct filter_set filters = filters_of(c);
     int rc = from > last ? E_NOTFOUND
-                         : store_next(c->stream->store, &from, c->config.filters,
-                                      c->config.filter_count, SCAN_MAX, cursor, out);
+                         : store_next_of(c->stream->store, &from, &filters, SCAN_MAX, cursor, out);
     if (rc == 0)
         *scanned = out->seq;
     else if (rc == E_AGAIN || rc == E_BUSY)

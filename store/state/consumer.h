@@ -117,6 +117,7 @@ struct consumer {
     /* Behind what each message of the stream looks at, of each of thousands. */
     struct text name;
     struct consumer_config config;
+    struct filter_set filters; /* The config's, sorted, if it has several. */
     int64_t created_ns;
     struct slice config_json; /* A replicated consumer's config as its row has it (rows.h). */
 };
@@ -156,6 +157,8 @@ void consumer_config_free(struct consumer_config *c);
 /* Takes the config. The caller sets id, links it into a list of the stream and places it. */
 struct consumer *consumer_new(struct stream *s, struct consumer_config *config, int64_t now_ns);
 void consumer_free(struct consumer *c);
+/* Derives the name and the sorted filters after `config` was set. */
+void consumer_config_taken(struct consumer *c);
 /* What an update can't name stays: the pause has a request of its own, the name may be left out. */
 void consumer_keep_unnamed(const struct consumer *c, struct consumer_config *to);
 /* Takes another config, which was checked. E_CORRUPT: as consumer_recount. */

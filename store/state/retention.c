@@ -71,9 +71,9 @@ static bool still_needed(struct stream *s, stream_seq seq)
     /* The consumers of a work queue have disjoint filters. */
     bool queue = s->config.retention == RETENTION_WORKQUEUE;
     if (queue && (list_empty(&s->apply->readers) || !full_rules(s))) return false;
-    struct store_msg m = {0};
+    struct store_head m = {0};
     if (subject_decides(s, seq)) {
-        int rc = store_get(s->store, seq, &s->state->cursor, &m);
+        int rc = store_peek(s->store, seq, &s->state->cursor, &m);
         apply_read(rc);
         if (rc != 0) return false;
     }

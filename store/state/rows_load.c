@@ -218,7 +218,7 @@ int rows_get_consumer(struct stream *stream, struct reader *r, uint32_t id)
     struct text json = reader_text32(r);
     c->refiltered = reader_left(r) > 0 ? reader_u16(r) : 0;
     int rc = r->bad ? E_CORRUPT : consumer_config_read(json, &c->config);
-    c->name = consumer_config_name(&c->config);
+    consumer_config_taken(c);
     if (rc != 0 || stream_consumer(stream, c->name) != NULL) {
         consumer_free(c);
         return E_CORRUPT;

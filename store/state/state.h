@@ -107,6 +107,7 @@ struct state_options {
     struct store *store;
     struct store_at at;
     const struct state_watcher *watcher;
+    bool waits_for_disk; /* state_apply_some pauses for reads; state_apply must not be used then. */
     int64_t allowance; /* For tests: another allowance (bulk.h), the same on all replicas. */
 };
 /* Loads all streams and consumers from the store's rows. E_CORRUPT with a log line. */

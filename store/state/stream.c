@@ -103,7 +103,7 @@ void stream_configure(struct stream *s, struct stream_config *config)
 
 struct store_counts stream_counts(const struct stream *s)
 {
-    return store_stream_counts(s->store);
+    return store_stream_totals(s->store);
 }
 
 bool stream_restoring(const struct stream *s)

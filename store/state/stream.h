@@ -94,6 +94,7 @@ size_t stream_source_count(const struct stream *s); /* mirror and sources */
 struct stream_source_info
 stream_source_info(const struct stream *s, size_t i, const struct stream *origin);
 
+/* Reads nothing from disk, and leaves first_ns 0. */
 struct store_counts stream_counts(const struct stream *s);
 /* Returns the number of the last recorded removal that is complete (bulk.h). */
 uint64_t stream_removals_completed(const struct stream *s);

@@ -126,7 +126,7 @@ static uint64_t info_consumers(const struct stream *s)
 
 static void info_state(struct stream *s, struct json_out *j, const struct js_info_state *how)
 {
-    struct store_counts c = stream_counts(s);
+    struct store_counts c = store_stream_counts(s->store);
     uint64_t span = c.msgs == 0 ? 0 : c.last - c.first + 1;
     json_out_object(j, "state");
     json_out_u64(j, "messages", c.msgs);

@@ -167,7 +167,8 @@ static void ids_are_forgotten_when_none_came_for_a_window(void **state)
     assert_true(w.result.duplicate);
     w.now_ns += 1;
     assert_int_equal(state_world_expire(&w, s, 100), 1);
-    assert_int_equal(s->apply->dedup.ids.count, 0);
+    for (size_t i = 0; i < DEDUP_MAPS; i++)
+        assert_int_equal(s->apply->dedup.ids[i].count, 0);
     assert_int_equal(due(&id), INT64_MAX);
     assert_int_equal(state_world_publish(&w, s, c), JS_OK);
     assert_false(w.result.duplicate);

@@ -78,7 +78,7 @@ static void a_mirror_keeps_sequences_and_times(void **state)
     w.now_ns += 1000000000;
     assert_int_equal(stream_source_info(m, 0, s).lag, 3);
     assert_int_equal(copy(m, 0, 100), 2);
-    struct store_counts counts = stream_counts(m);
+    struct store_counts counts = store_stream_counts(m->store);
     assert_int_equal(counts.msgs, 2);
     assert_int_equal(counts.last, 3);
     assert_int_equal(counts.first_ns, first_ns);
@@ -355,7 +355,7 @@ static void a_mirrors_times_ascend_whatever_its_origin_does(void **state)
     assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, id, "", all), JS_OK);
     assert_int_equal(state_world_restore(&w, RESTORE_FINISH, id, config, (struct text){0}), JS_OK);
     assert_int_equal(copy(m, 0, 10), 1);
-    struct store_counts counts = stream_counts(m);
+    struct store_counts counts = store_stream_counts(m->store);
     assert_int_equal(counts.last, 5);
     assert_true(counts.first_ns <= counts.last_ns);
     writer_free(&records);

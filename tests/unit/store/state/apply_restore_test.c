@@ -65,7 +65,7 @@ static void a_backup_brings_everything_back(void **state)
     assert_int_equal(state_world_restore(&w, RESTORE_FINISH, id, CONFIG, (struct text){0}), JS_OK);
     state_world_crash(&w);
     struct stream *s = state_stream_by_id(w.state, id);
-    struct store_counts counts = stream_counts(s);
+    struct store_counts counts = store_stream_counts(s->store);
     assert_int_equal(counts.msgs, 8);
     assert_int_equal(counts.first, 2);
     assert_int_equal(counts.last, 10);
@@ -225,7 +225,7 @@ static void times_ascend_also_behind_a_message_from_the_future(void **state)
     struct stream *s = state_stream_by_id(w.state, id);
     w.now_ns += 1000;
     assert_int_equal(state_world_put(&w, s, "s.a", "y"), 2);
-    counts = stream_counts(s);
+    counts = store_stream_counts(s->store);
     assert_true(counts.first_ns <= counts.last_ns);
     writer_free(&records);
 }

@@ -85,7 +85,7 @@ static void describe_messages(struct writer *out, struct stream *s)
 static void describe_stream(struct writer *out, struct stream *s)
 {
     const struct stream_apply *x = s->apply;
-    struct store_counts counts = stream_counts(s);
+    struct store_counts counts = store_stream_counts(s->store);
     struct json_out j;
     json_out_init(&j, out, false);
     stream_config_encode(&s->config, &j, NULL);

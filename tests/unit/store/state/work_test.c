@@ -1,0 +1,230 @@
+/* work_test.c - no command's work follows the size of its stream.
+ *
+ * Each request runs on a stream of SMALL and of ten times as many messages, with all the background
+ * pieces that it causes. The most work of any one entry (state_work) may grow only up to a bound.
+ */
+#include "tests/unit/store/state/world.h"
+
+#include <stdio.h>
+
+#include "store/state/level.h"
+
+#define SMALL 4000
+#define ALLOWANCE 512    /* Both sizes take several pieces. */
+#define WORK_BOUND 12000 /* A scan of the larger stream counts 40,000 or more. */
+#define KEYS "\"subjects\":[\"s.>\"],\"allow_rollup_hdrs\":true,\"allow_msg_ttl\":true"
+
+static uint64_t most; /* Of the entries since the stream was filled. */
+static uint64_t seen;
+
+static void note_entry(void)
+{
+    uint64_t work = state_work(w.state);
+    if (work - seen > most) most = work - seen;
+    seen = work;
+}
+
+static void apply(struct writer *commands)
+{
+    state_world_apply(&w, commands);
+    note_entry();
+}
+
+static void update(const char *members)
+{
+    char json[300];
+    snprintf(json, sizeof json, "{\"name\":\"S\"," KEYS ",%s}", members);
+    assert_int_equal(state_world_update(&w, json), JS_OK);
+    note_entry();
+}
+
+static struct consumer *add_consumer(struct stream *s, const char *name, const char *members)
+{
+    char json[300];
+    snprintf(json, sizeof json, "{\"durable_name\":\"%s\",\"max_ack_pending\":-1,%s}", name,
+             members);
+    struct consumer *c = consumer(s, json);
+    note_entry();
+    return c;
+}
+
+/* Half of the messages are on s.hot. The others have a subject each: s.<group>.<number>. */
+static void fill(struct stream *s, unsigned count)
+{
+    for (unsigned i = 0; i < count;) {
+        struct writer commands;
+        writer_init(&commands, 0);
+        for (unsigned end = i + 1000; i < end; i++) {
+            char subject[40] = "s.hot";
+            if (i % 2 == 1) snprintf(subject, sizeof subject, "s.g%u.%u", i / 20, i);
+            struct command_publish c = {.stream = s->id, .subject = text_of(subject)};
+            entry_put_publish(&commands, &c);
+        }
+        state_world_apply(&w, &commands);
+    }
+}
+
+struct request {
+    const char *name;
+    void (*run)(struct stream *s, const struct request *r);
+    const char *text;
+    uint32_t flags;
+    int left_percent; /* Of the messages afterwards. */
+};
+
+static void publish(struct stream *s, const struct request *r)
+{
+    struct command_publish c = {.subject = text_of(r->text), .flags = r->flags};
+    c.expect_subject = c.subject;
+    c.msg_id = c.expect_msg_id = TEXT("id");
+    c.ttl_ns = (int64_t)NS_PER_S;
+    if (r->flags & PUBLISH_EXPECT_SUBJECT_SEQ) c.subject = TEXT("s.new");
+    (void)state_world_publish(&w, s, c);
+    note_entry();
+}
+
+static void change(struct stream *s, const struct request *r)
+{
+    w.now_ns += 10 * (int64_t)NS_PER_S;
+    update(r->text);
+    (void)state_world_put(&w, s, "s.hot", "");
+    note_entry();
+}
+
+static void purge(struct stream *s, const struct request *r)
+{
+    struct command_purge p = {.stream = s->id, .filter = text_of(r->text)};
+    if (r->flags == 1) p.below = stream_counts(s).last / 2 + 1;
+    if (r->flags == 2) p.keep = 1;
+    do {
+        struct writer commands;
+        writer_init(&commands, 0);
+        entry_put_purge(&commands, &p);
+        apply(&commands);
+        p.from = w.result.rest.from;
+        p.below = w.result.rest.below;
+        p.left = w.result.rest.left;
+    } while (p.from != 0);
+}
+
+static void create(struct stream *s, const struct request *r)
+{
+    (void)add_consumer(s, "c", r->text);
+}
+
+static void delete_first(struct stream *s, const struct request *r)
+{
+    (void)r;
+    assert_int_equal(state_world_delete(&w, s, 1), JS_OK);
+    note_entry();
+}
+
+/* Many consumers that need all messages are deleted in one entry. */
+static void leave(struct stream *s, const struct request *r)
+{
+    struct writer commands;
+    writer_init(&commands, 0);
+    (void)add_consumer(s, "stays", r->text);
+    for (unsigned i = 0; i < 100; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "c%u", i);
+        uint32_t id = add_consumer(s, name, "\"ack_policy\":\"explicit\"")->id;
+        entry_put_consumer_delete(&commands, &(struct command_consumer_delete){s->id, id});
+    }
+    update("\"retention\":\"interest\"");
+    apply(&commands);
+}
+
+static void ack_all(struct stream *s, const struct request *r)
+{
+    struct consumer *c = add_consumer(s, "c", r->text);
+    stream_seq last = stream_counts(s).last;
+    update("\"retention\":\"interest\"");
+    for (stream_seq seq = 1; seq <= last; seq += 250) {
+        assert_int_equal(state_world_deliver(&w, c, seq, seq + 249), JS_OK);
+        state_world_forget(&w);
+        note_entry();
+    }
+    do {
+        (void)state_world_ack(&w, c, ACK_ALL, last);
+        note_entry();
+    } while (w.result.rest.from != 0);
+}
+
+static const struct request requests[] = {
+    {"publish with an id", publish, "s.hot", PUBLISH_MSG_ID, 100},
+    {"publish with a TTL", publish, "s.hot", PUBLISH_TTL, 100},
+    {"expect a sequence", publish, "s.hot", PUBLISH_EXPECT_SEQ, 100},
+    {"expect an id", publish, "s.hot", PUBLISH_EXPECT_MSG_ID, 100},
+    {"expect a subject", publish, "s.g0.1", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
+    {"expect a wildcard", publish, "s.g0.*", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
+    {"expect an unused wildcard", publish, "s.none.*", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
+    {"roll up a subject", publish, "s.hot", PUBLISH_ROLLUP_SUBJECT, 50},
+    {"roll up a wildcard", publish, "s.*.*", PUBLISH_ROLLUP_SUBJECT, 50},
+    {"roll up all", publish, "s.hot", PUBLISH_ROLLUP_ALL, 0},
+    {"lower max_msgs", change, "\"max_msgs\":1", 0, 0},
+    {"lower max_bytes", change, "\"max_bytes\":100", 0, 0},
+    {"lower the history", change, "\"max_msgs_per_subject\":1", 0, 50},
+    {"lower max_age", change, "\"max_age\":1000000000,\"duplicate_window\":1000000000", 0, 0},
+    {"purge all", purge, "", 0, 0},
+    {"purge below a sequence", purge, "", 1, 50},
+    {"purge but one", purge, "", 2, 0},
+    {"purge a subject", purge, "s.hot", 0, 50},
+    {"purge a subject but one", purge, "s.hot", 2, 50},
+    {"purge a few keys", purge, "s.g7.*", 0, 100},
+    {"delete a message", delete_first, "", 0, 100},
+    {"consume all", create, "\"deliver_policy\":\"all\"", 0, 100},
+    {"consume a few keys", create, "\"filter_subject\":\"s.g7.*\"", 0, 100},
+    {"consume the last of a wildcard", create,
+     "\"filter_subject\":\"s.g7.*\",\"deliver_policy\":\"last\"", 0, 100},
+    {"consume the last of a few keys", create,
+     "\"filter_subject\":\"s.g7.*\",\"deliver_policy\":\"last_per_subject\"", 0, 100},
+    {"consume from a sequence", create,
+     "\"filter_subjects\":[\"s.hot\",\"s.g7.*\"],\"deliver_policy\":\"by_start_sequence\",\"opt_"
+     "start_seq\":4000",
+     0, 100},
+    {"delete consumers", leave, "\"ack_policy\":\"explicit\",\"filter_subject\":\"s.hot\"", 0, 50},
+    {"ack all", ack_all, "\"ack_policy\":\"all\"", 0, 0},
+};
+
+static uint64_t most_work(const struct request *r, unsigned count)
+{
+    struct writer commands;
+    state_world_open(&w);
+    w.allowance = ALLOWANCE;
+    state_world_crash(&w);
+    writer_init(&commands, 0);
+    entry_put_level(&commands, &(struct command_level){LEVEL_BULK});
+    state_world_apply(&w, &commands);
+    struct stream *s = stream("{\"name\":\"S\"," KEYS "}");
+    fill(s, count);
+    state_world_flush(&w);
+    seen = state_work(w.state);
+    most = 0;
+    r->run(s, r);
+    while (state_world_expire(&w, s, 4096) != 0)
+        note_entry();
+    uint64_t percent = (stream_counts(s).msgs * 100 + count / 2) / count;
+    if (percent != (uint64_t)r->left_percent) fail_msg("%s: %d %% are left", r->name, (int)percent);
+    state_world_close(&w);
+    return most;
+}
+
+static void work_does_not_follow_the_stream(void **state)
+{
+    (void)state;
+    unsigned failed = 0;
+    for (const struct request *r = requests; r < ARRAY_END(requests); r++) {
+        uint64_t small = most_work(r, SMALL);
+        uint64_t large = most_work(r, 10 * SMALL);
+        print_message("%-32s %7d %7d\n", r->name, (int)small, (int)large);
+        failed += large > 2 * small && large > WORK_BOUND;
+    }
+    assert_int_equal(failed, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(work_does_not_follow_the_stream)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
