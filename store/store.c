@@ -407,6 +407,11 @@ void store_charge(struct store *s, int64_t bytes)
     s->pages.charged += (uint64_t)bytes;
 }
 
+bool store_charge_fits(const struct store *s, uint64_t bytes)
+{
+    return s->pages.charged + bytes <= s->pages.bytes_max / 2;
+}
+
 struct store_work store_work(const struct store *s)
 {
     return s->work;

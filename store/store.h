@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "store/base/env.h"
+#include "store/base/list.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
 #include "store/filter_set.h"
@@ -77,6 +78,8 @@ bool store_busy(const struct store *s); /* memory budget is full: hold publisher
 bool store_reading(const struct store *s);
 /* Counts memory of others against the budget, or with a negative number releases it. */
 void store_charge(struct store *s, int64_t bytes);
+/* Returns false if charging that many more bytes would take over half of the page cache. */
+bool store_charge_fits(const struct store *s, uint64_t bytes);
 /* Told after each applied entry, for store_flush_due. */
 void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes);
 
@@ -160,6 +163,12 @@ void store_skip_to(struct store_stream *ss, stream_seq last);
 /* E_NOTFOUND when seq holds no message. Nothing is read when the stream's last look-up or append was of its subject and
  * the row knows its size. A message that can't be read any more ends the node: replicas would differ. */
 NODISCARD int store_remove(struct store_stream *ss, stream_seq seq);
+/* Is called at the start of store_remove, and may read the stream. Unlink the node to end it. */
+struct store_watch {
+    struct list_node node;
+    void (*removing)(struct store_watch *w, stream_seq seq);
+};
+void store_watch(struct store_stream *ss, struct store_watch *w);
 /* Removes all below seq; as fast as whole blocks allow. Unless removed() is NULL, calls it with the
  * sequence and subject of each message. */
 uint64_t store_remove_below(struct store_stream *ss, stream_seq seq,

@@ -42,6 +42,8 @@ static int probe_oldest(struct probe *p, uint64_t hash, struct text subject)
     if (row == NULL || row->count < ss->history) return 0;
     if (subject_row_whole(row)) {
         stream_seq oldest = row->listed == 0 ? row->last : subject_row_items(row)[0].seq;
+        struct store_msg m;
+        if (!list_empty(&ss->watches)) return store_read_get(ss, oldest, &p->cursor, &m);
         return block_map_ready(ss, oldest, true) ? 0 : E_BUSY;
     }
     struct scan s = scan_of(ss, filter_set_of(&subject, 1), &p->cursor, UINT32_MAX);

@@ -70,10 +70,19 @@ static void settle_first(struct store_stream *ss, stream_seq from, bool cold)
     store_dirty(ss);
 }
 
+void store_watch(struct store_stream *ss, struct store_watch *w)
+{
+    list_push_back(&ss->watches, &w->node);
+}
+
 int store_remove(struct store_stream *ss, stream_seq seq)
 {
     struct place p;
     struct victim v;
+    LIST_FOREACH (n, &ss->watches) {
+        struct store_watch *w = CONTAINER_OF(n, struct store_watch, node);
+        w->removing(w, seq);
+    }
     pages_trim(&ss->store->pages);
     if (seq < ss->first || seq > ss->last) return E_NOTFOUND;
     if (!store_read_place(ss, seq, &p) || seq < p.first) return E_NOTFOUND;

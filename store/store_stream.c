@@ -15,6 +15,7 @@ static struct store_stream *make(struct store *s, uint32_t account, uint32_t str
     ss->store = s;
     ss->id = (struct key_stream){.account = account, .stream = stream};
     ss->head = check_alloc(sizeof *ss->head);
+    list_init(&ss->watches);
     return ss;
 }
 
@@ -226,6 +227,8 @@ void store_stream_free(struct store_stream *ss)
     store_cursor_close(&ss->own);
     block_map_close(ss);
     subjects_close(ss);
+    while (list_pop_front(&ss->watches) != NULL)
+        continue;
     free(ss->head);
     free(ss);
 }

@@ -78,6 +78,7 @@ struct store_stream {
     struct tail_block *open; /* NULL: no message since the last was sealed */
     struct store_cursor own; /* where removals read */
     struct block_window window;
+    struct list watches; /* Of struct store_watch. */
 };
 
 /* Lazily known, hence apart from a const stream. */

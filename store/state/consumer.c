@@ -41,7 +41,7 @@ void consumer_free(struct consumer *c)
     filter_set_free(&c->filters);
     free(c->pending_base);
     given_up_clear(&c->given_up);
-    free(c->last_per_subject);
+    slice_release(&c->lent);
     latest_free(c->latest);
     free(c);
 }
@@ -72,18 +72,26 @@ bool consumer_matches(const struct consumer *c, struct text subject)
 
 /* ---- start ---- */
 
-/* The list goes before what came since; with it, it is known where the consumer stands. */
-static void take_list(struct consumer *c)
+static void drop_list(struct consumer *c)
 {
-    stream_seq first = store_stream_totals(c->stream->store).first;
-    c->num_pending += latest_take(c->latest, &c->last_per_subject, &c->last_count);
+    latest_free(c->latest);
     c->latest = NULL;
-    if (c->last_count == 0) return;
-    stream_seq start = c->last_per_subject[0];
-    c->delivered.sseq = c->ack_floor.sseq = (start < first ? first : start) - 1;
+    c->last_at = 0;
 }
 
-#define LIST_PAGES 1024 /* in one turn: about 32,000 subjects, 2 to 3 ms */
+/* Places the consumer before the finished list. */
+static void take_list(struct consumer *c)
+{
+    stream_seq before;
+    uint64_t count = latest_finish(c->latest, &before);
+    c->num_pending += count;
+    if (count == 0)
+        drop_list(c);
+    else
+        c->delivered.sseq = c->ack_floor.sseq = before;
+}
+
+#define LIST_PAGES 512 /* Per loop iteration: about 24,000 subjects, 2 ms. */
 
 static void list_on(struct consumer *c, uint32_t pages)
 {
@@ -92,7 +100,7 @@ static void list_on(struct consumer *c, uint32_t pages)
 
 static void list_whole(struct consumer *c)
 {
-    while (c->latest != NULL)
+    while (latest_building(c->latest))
         list_on(c, UINT32_MAX);
 }
 
@@ -100,7 +108,9 @@ static void list_whole(struct consumer *c)
  * must have it when the next entry is applied. */
 static void place_last_per_subject(struct consumer *c, struct store_counts counts)
 {
-    c->latest = latest_new(c->stream->store, c->config.filters, c->config.filter_count);
+    bool watcher = c->local && c->config.deliver_subject.bytes != 0;
+    c->latest = latest_new(state_store(c->stream->state), c->stream->store);
+    latest_begin(c->latest, c->config.filters, c->config.filter_count, watcher);
     c->resume = c->delivered.sseq = counts.last;
     if (c->local)
         list_on(c, LIST_PAGES);
@@ -191,7 +201,7 @@ static bool counts_off(const struct consumer *c)
 uint64_t consumer_pending_most(const struct consumer *c)
 {
     bool more = consumer_counting(c) && !counts_off(c);
-    uint64_t listed = c->latest != NULL ? store_subject_count(c->stream->store) : 0;
+    uint64_t listed = latest_building(c->latest) ? store_subject_count(c->stream->store) : 0;
     return c->num_pending + listed + (more ? c->uncounted.to - c->uncounted.from : 0);
 }
 
@@ -200,7 +210,7 @@ int consumer_count_on(struct consumer *c)
     struct store_span *rest = &c->uncounted, part;
     stream_seq first = store_stream_totals(c->stream->store).first;
     uint64_t count;
-    if (c->latest != NULL) {
+    if (latest_building(c->latest)) {
         list_on(c, LIST_PAGES);
         return 0;
     }
@@ -222,9 +232,10 @@ int consumer_recount(struct consumer *c)
     uint64_t most = parts ? store_count_part(c->stream->store) : UINT64_MAX;
     int rc = store_count_some(c->stream->store, live_from(c), c->config.filters,
                               c->config.filter_count, most, &c->num_pending, &c->uncounted);
-    for (size_t i = c->last_at; rc == 0 && i < c->last_count; i++) {
+    for (stream_seq seq = latest_after(c->latest, 0); rc == 0 && seq != 0;
+         seq = latest_after(c->latest, seq)) {
         struct store_msg m;
-        rc = store_get(c->stream->store, c->last_per_subject[i], &cursor, &m);
+        rc = latest_get(c->latest, seq, &cursor, &c->lent, &m);
         if (rc == 0 && consumer_matches(c, m.subject)) c->num_pending++;
         if (rc == E_NOTFOUND) rc = 0;
     }
@@ -261,19 +272,18 @@ static int reset_allowed(const struct consumer *c, stream_seq seq, const char **
 /* Of what was the last of its subject at the start, what isn't acked comes again. */
 static void reset_list(struct consumer *c)
 {
-    size_t left = c->last_count - c->last_at, count = 0;
+    size_t count = 0;
     pending_compact(c);
     while (count < c->pending_count && c->pending[count].sseq <= c->resume)
         count++;
     if (count == 0) return;
-    stream_seq *list = check_alloc((count + left) * sizeof *list);
+    struct latest *list = latest_new(state_store(c->stream->state), c->stream->store);
     for (size_t i = 0; i < count; i++)
-        list[i] = c->pending[i].sseq;
-    if (left != 0) memcpy(list + count, c->last_per_subject + c->last_at, left * sizeof *list);
-    free(c->last_per_subject);
-    c->last_per_subject = list;
-    c->last_count = count + left;
-    c->last_at = 0;
+        latest_add(list, c->pending[i].sseq);
+    for (stream_seq seq = latest_after(c->latest, 0); seq != 0; seq = latest_after(c->latest, seq))
+        latest_add(list, seq);
+    drop_list(c);
+    c->latest = list;
     c->list_changed = true;
 }
 
@@ -322,6 +332,8 @@ int consumer_configure(struct consumer *c, struct consumer_config *to)
     *to = (struct consumer_config){0};
     consumer_config_taken(c);
     if (same) return 0;
+    if (c->latest != NULL) list_remove(&c->latest->watch.node); /* It listed by the old filters. */
+    (void)latest_drop_copies(c->latest, UINT64_MAX);
     c->refiltered++;
     audience_remove(c);
     audience_add(c);
@@ -330,32 +342,18 @@ int consumer_configure(struct consumer *c, struct consumer_config *to)
 
 /* ---- what comes next ---- */
 
-/* The first entry of the list behind `after`. */
-static size_t list_behind(const struct consumer *c, stream_seq after)
-{
-    size_t low = c->last_at, high = c->last_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (c->last_per_subject[middle] <= after)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 static int next_listed(struct consumer *c,
                        stream_seq after,
                        struct store_cursor *cursor,
                        stream_seq *scanned,
                        struct store_msg *out)
 {
-    size_t at = list_behind(c, after), end = at + SCAN_MAX;
-    for (; at < c->last_count; at++) {
-        if (at == end) return E_AGAIN;
-        int rc = store_get(c->stream->store, c->last_per_subject[at], cursor, out);
+    size_t left = SCAN_MAX;
+    for (stream_seq seq = after; (seq = latest_after(c->latest, seq)) != 0;) {
+        if (left-- == 0) return E_AGAIN;
+        int rc = latest_get(c->latest, seq, cursor, &c->lent, out);
         if (rc != 0 && rc != E_NOTFOUND) return rc;
-        *scanned = c->last_per_subject[at];
+        *scanned = seq;
         if (rc == 0 && consumer_matches(c, out->subject)) return 0;
     }
     return E_NOTFOUND;
@@ -369,7 +367,8 @@ int consumer_next(struct consumer *c,
 {
     if (after < c->delivered.sseq) after = c->delivered.sseq;
     *scanned = after;
-    if (c->last_at < c->last_count) {
+    slice_release(&c->lent);
+    if (c->latest != NULL) {
         int rc = next_listed(c, after, cursor, scanned, out);
         if (rc != E_NOTFOUND) return rc;
     }
@@ -495,12 +494,10 @@ void consumer_revive(struct consumer *c, int64_t now_ns)
 /* The list ends where delivered has passed it; then live messages follow. */
 static void pass_list(struct consumer *c)
 {
-    while (c->last_at < c->last_count && c->last_per_subject[c->last_at] <= c->delivered.sseq)
-        c->last_at++;
-    if (c->last_at < c->last_count || c->last_per_subject == NULL) return;
-    free(c->last_per_subject);
-    c->last_per_subject = NULL;
-    c->last_count = c->last_at = 0;
+    if (c->latest == NULL || latest_building(c->latest)) return;
+    (void)latest_drop_copies(c->latest, c->delivered.sseq);
+    c->last_at += latest_pass(c->latest, c->delivered.sseq);
+    if (c->latest->next == 0) drop_list(c);
 }
 
 bool consumer_tracks(const struct consumer *c)
@@ -534,9 +531,17 @@ uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
     return c->delivered.cseq;
 }
 
+/* Gives up the list's copies of messages up to sseq, which won't be delivered. */
+static void forget_copies(struct consumer *c, stream_seq sseq)
+{
+    uint64_t count = latest_drop_copies(c->latest, sseq);
+    if (!latest_building(c->latest)) c->num_pending -= count < c->num_pending ? count : c->num_pending;
+}
+
 void consumer_skip(struct consumer *c, stream_seq to)
 {
     if (to <= c->delivered.sseq) return;
+    forget_copies(c, to);
     c->delivered.sseq = to;
     if (c->config.ack_policy == ACK_POLICY_NONE && state_level(c->stream->state) >= LEVEL_CONSUMERS)
         consumer_move_floor(c);
@@ -564,8 +569,7 @@ void consumer_undeliver(struct consumer *c, struct consumer_pending *p)
 
 static bool listed(const struct consumer *c, stream_seq sseq)
 {
-    size_t at = list_behind(c, sseq - 1);
-    return at < c->last_count && c->last_per_subject[at] == sseq;
+    return latest_after(c->latest, sseq - 1) == sseq;
 }
 
 bool consumer_needs(struct consumer *c, stream_seq sseq, struct text subject)
@@ -595,6 +599,7 @@ bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject)
 
 bool consumer_removed_upto(struct consumer *c, stream_seq sseq)
 {
+    forget_copies(c, sseq);
     bool given_up = given_up_remove_upto(&c->given_up, sseq);
     if (given_up) consumer_move_floor(c);
     return consumer_settle_upto(c, sseq) > 0 || given_up;
@@ -602,10 +607,11 @@ bool consumer_removed_upto(struct consumer *c, stream_seq sseq)
 
 bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject)
 {
-    if (c->latest != NULL && sseq <= c->resume) {
+    if (latest_building(c->latest) && sseq <= c->resume) {
         latest_removed(c->latest, sseq);
         return false;
     }
+    if (latest_copied(c->latest, sseq)) return false;
     bool open = uncounted(c, sseq);
     if (open && !counts_off(c)) return false;
     if (open && consumer_matches(c, subject)) c->num_pending--;

@@ -10,6 +10,7 @@
 #include "store/base/slice.h"
 #include "store/base/units.h"
 #include "store/state/given_up.h"
+#include "store/state/latest.h"
 #include "store/state/stream.h"
 
 /* From this level on a start beyond the end is honoured, filters may overlap in part, a push
@@ -104,13 +105,14 @@ struct consumer {
     struct consumer_pending
         *pending_base; /* where the array was allocated; pending moves through it */
     struct given_up given_up;
-    stream_seq
-        *last_per_subject; /* still to be delivered before live messages, ascending; then resume */
-    size_t last_count, last_at;
-    struct latest *latest; /* a local consumer's list while it is made; as with uncounted */
+    /* The last message of each subject, delivered before those after `resume`; NULL if none is
+     * left. A local consumer builds the list in parts, and delivers nothing meanwhile. */
+    struct latest *latest;
+    uint64_t last_at;  /* Entries of that list that were passed. */
+    struct slice lent; /* The bytes of consumer_next's last result, if that was a copy. */
     stream_seq resume;
     bool dirty;      /* apply's: its row must be written */
-    bool list_saved;   /* apply's: last_per_subject has its row, */
+    bool list_saved;   /* apply's: latest has its row, */
     bool list_changed; /* which says what it was before a reset */
     struct list_node dirty_node;
     void *engine; /* the watcher's */
@@ -175,7 +177,7 @@ NODISCARD int consumer_place(struct consumer *c);
 NODISCARD int consumer_recount(struct consumer *c);
 static inline bool consumer_counting(const struct consumer *c)
 {
-    return c->latest != NULL || c->uncounted.from < c->uncounted.to;
+    return latest_building(c->latest) || c->uncounted.from < c->uncounted.to;
 }
 /* num_pending, or the most that it can be until it is counted: who is told less takes that for all. */
 uint64_t consumer_pending_most(const struct consumer *c);

@@ -1,22 +1,64 @@
-/* latest.h - the newest message of each subject, by sequence: what a consumer with the deliver
- * policy 'last per subject' begins with. There may be millions, so they can be listed and sorted
- * part by part while the stream changes; the outcome is what it would have been at the beginning,
- * but for what store_subjects_upto leaves out. Thread: loop. */
+/* latest.h - the newest message of each subject at one moment: the messages that a consumer with
+ * the deliver policy last_per_subject starts with. The list is built in parts while the stream
+ * changes, takes about one bit per sequence, and counts against the memory budget.
+ *
+ * Clients take a key listing as complete after as many messages as were pending at its start. If a
+ * key's value were replaced before its turn, updates of other keys would use up that number and the
+ * key would be missing. So a snapshot list copies a listed message that is replaced before it is
+ * delivered, as long as the budget has room. Thread: loop. */
 #pragma once
 
-#include "store/base/slice.h"
-#include "store/base/units.h"
+#include "store/base/map.h"
+#include "store/state/seq_set.h"
 #include "store/store.h"
 
-struct latest;
+struct latest {
+    struct store *store;
+    struct seq_set seqs;
+    stream_seq next; /* The first of them that the consumer hasn't passed; 0 if there is none. */
+    uint64_t charged;
+    struct store_stream *ss;
+    stream_seq upto;
+    /* While the list is built. */
+    struct store_walk *walk;
+    struct filter_set filters;
+    struct seq_set gone;
+    /* For a snapshot. */
+    struct store_watch watch;
+    struct map copies; /* By sequence. */
+    uint64_t copy_bytes;
+    stream_seq copy_first; /* No copy has a lower sequence. */
+};
 
-/* As of now. The filters (count 0: any) must stay until the list is taken. */
-struct latest *latest_new(struct store_stream *ss, const struct text *filters, size_t count);
+/* Returns an empty, complete list for latest_add. */
+struct latest *latest_new(struct store *store, struct store_stream *ss);
 void latest_free(struct latest *l);
-/* The next part, of up to 64 subjects a page. False: there is nothing left to do. */
+void latest_add(struct latest *l, stream_seq seq);
+
+/* Starts listing the stream as it is now. The filters (count 0: any) must outlive the building. */
+void latest_begin(struct latest *l, const struct text *filters, size_t count, bool snapshot);
+static inline bool latest_building(const struct latest *l)
+{
+    return l != NULL && l->walk != NULL;
+}
+/* Builds the next part, of up to 64 subjects a page. Returns false when all parts are done. */
 bool latest_on(struct latest *l, uint32_t pages);
-/* A message of the stream is gone; those before its first needn't be told. */
+/* Notes a removal during the building. Removals below the stream's first need no call. */
 void latest_removed(struct latest *l, stream_seq seq);
-/* Gives the list to the caller, ascending, and ends l. Returns how many of it still live; the
- * others may be among them. */
-uint64_t latest_take(struct latest *l, stream_seq **list, size_t *count);
+/* Ends the building. Returns the number of messages to deliver, and a sequence before them all. */
+uint64_t latest_finish(struct latest *l, stream_seq *before);
+
+/* Returns the first listed sequence above `after` that wasn't passed, or 0. l may be NULL. */
+stream_seq latest_after(const struct latest *l, stream_seq after);
+/* As store_get. If the message is a copy, *lent is replaced by a reference to its bytes. */
+NODISCARD int latest_get(struct latest *l,
+                         stream_seq seq,
+                         struct store_cursor *cursor,
+                         struct slice *lent,
+                         struct store_msg *out);
+/* Returns true if the list has a copy of the message. l may be NULL. */
+bool latest_copied(const struct latest *l, stream_seq seq);
+/* Frees the copies up to seq, and returns their number. l may be NULL. */
+uint64_t latest_drop_copies(struct latest *l, stream_seq seq);
+/* Passes the sequences up to seq, and returns their number. */
+uint64_t latest_pass(struct latest *l, stream_seq seq);

@@ -286,13 +286,12 @@ static void save_pending(struct writer *w, const struct consumer *c)
  * consumer's row. */
 static void save_list(struct save *v, struct consumer *c)
 {
-    if ((c->list_saved && !c->list_changed) || c->last_count == 0) return;
+    if ((c->list_saved && !c->list_changed) || c->latest == NULL) return;
     struct writer *w = begin(v);
     stream_seq last = 0;
-    writer_u32(w, (uint32_t)c->last_count);
-    for (size_t i = 0; i < c->last_count; i++) {
-        writer_varint(w, c->last_per_subject[i] - last);
-        last = c->last_per_subject[i];
+    writer_u32(w, (uint32_t)c->latest->seqs.count);
+    for (stream_seq seq; (seq = seq_set_next(&c->latest->seqs, last + 1)) != 0; last = seq) {
+        writer_varint(w, seq - last);
     }
     put(v, key_consumer('l', c));
     c->list_saved = true;
@@ -329,7 +328,7 @@ void rows_put_consumer(struct writer *w, const struct consumer *c)
     writer_u64(w, c->num_pending);
     writer_u64(w, c->resume);
     writer_u64(w, c->last_at);
-    writer_u8(w, c->last_count > 0);
+    writer_u8(w, c->latest != NULL);
     save_pending(w, c);
     struct slice json = c->config_json.at != NULL ? slice_ref(c->config_json) : config_encode(c);
     writer_text32(w, (struct text){(const char *)json.at, json.bytes});
@@ -354,7 +353,7 @@ static void save_consumer(struct save *v, struct consumer *c)
 {
     save_given_up(v, c);
     save_list(v, c);
-    if (c->list_saved && c->last_count == 0) {
+    if (c->list_saved && c->latest == NULL) {
         struct key list = key_consumer('l', c);
         store_del(v->state->store, key_text(&list));
         c->list_saved = false;

@@ -246,13 +246,13 @@ static int load_list(struct state *s, struct text key, struct reader *r)
     uint32_t count = reader_u32(r);
     stream_seq last = 0;
     if (c == NULL || !c->list_saved || count == 0 || count > reader_left(r)) return E_CORRUPT;
-    if (c->last_at >= count) return E_CORRUPT;
-    c->last_per_subject = check_alloc(count * sizeof *c->last_per_subject);
-    c->last_count = count;
+    if (c->last_at >= count || c->latest != NULL) return E_CORRUPT;
+    c->latest = latest_new(s->store, c->stream->store);
     for (uint32_t i = 0; i < count; i++) {
         uint64_t distance = reader_varint(r);
-        if (r->bad || distance == 0) return E_CORRUPT;
-        c->last_per_subject[i] = last += distance;
+        if (r->bad || distance == 0 || distance >= UINT64_MAX - last) return E_CORRUPT;
+        latest_add(c->latest, last += distance);
+        if (i < c->last_at) (void)latest_pass(c->latest, last);
     }
     return 0;
 }
@@ -296,7 +296,7 @@ static int check_lists(struct state *s)
 {
     struct consumer *c;
     for (size_t at = 0; (c = map_next(&s->consumers, &at)) != NULL;) {
-        if (c->list_saved && c->last_count == 0) return E_CORRUPT;
+        if (c->list_saved && c->latest == NULL) return E_CORRUPT;
     }
     return 0;
 }

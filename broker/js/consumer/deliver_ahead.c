@@ -55,7 +55,7 @@ static bool ahead_takes(const struct js_consumer *jc)
     if (!ahead_awaited(jc) || consumer_counting(c) || !ahead_complete(jc)) return false;
     if (jc->leader.refused || jc->leader.flight_count >= JS_DELIVER_FLIGHTS || deliver_again(jc))
         return false;
-    if (c->last_per_subject != NULL || c->config.replay_policy == REPLAY_ORIGINAL) return false;
+    if (c->latest != NULL || c->config.replay_policy == REPLAY_ORIGINAL) return false;
     return jc->leader.ahead_pause.ns <= env_mono(jc->engine->o.env).ns && !deliver_paused(jc);
 }
 

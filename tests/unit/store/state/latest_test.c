@@ -39,17 +39,26 @@ static void put(struct stream *s, char kind, uint32_t from, uint32_t count, uint
     state_world_apply(&w, &commands);
 }
 
-static struct consumer *local(struct stream *s)
+static struct consumer *local_with(struct stream *s, struct text json)
 {
     struct consumer_config config;
     struct config_error error;
-    struct text json = TEXT("{\"name\":\"l\",\"ack_policy\":\"none\"," CONFIG);
     assert_int_equal(consumer_config_decode(json, &s->config, &config, &error), 0);
     struct consumer *c = consumer_new(s, &config, 0);
     c->local = true;
     assert_int_equal(consumer_place(c), 0);
     list_push_back(&s->locals, &c->in_stream);
     return c;
+}
+
+static struct consumer *local(struct stream *s)
+{
+    return local_with(s, TEXT("{\"name\":\"l\",\"ack_policy\":\"none\"," CONFIG));
+}
+
+static struct consumer *watcher(struct stream *s)
+{
+    return local_with(s, TEXT("{\"name\":\"l\",\"ack_policy\":\"none\",\"deliver_subject\":\"to\"," CONFIG));
 }
 
 /* What it will get. */
@@ -163,11 +172,98 @@ static void after_a_purge_of_all_only_what_is_new_waits(void **state)
     consumer_free(c);
 }
 
+static struct stream *bucket(uint32_t history)
+{
+    char json[128];
+    snprintf(json, sizeof json, "{\"name\":\"S\"," SUBJECTS ",\"max_msgs_per_subject\":%u}", history);
+    struct stream *s = stream(json);
+    for (uint32_t at = 0; at < KEYS; at += 1000)
+        put(s, 'k', at, 1000, 1);
+    return s;
+}
+
+/* Delivers the next message, and returns the number of its key. */
+static uint32_t deliver_key(struct consumer *c)
+{
+    struct store_cursor cursor = {0};
+    struct store_msg m;
+    stream_seq scanned = 0;
+    int rc;
+    while ((rc = consumer_next(c, scanned, &cursor, &scanned, &m)) == E_AGAIN)
+        continue;
+    assert_int_equal(rc, 0);
+    (void)consumer_deliver(c, m.seq, 0);
+    uint32_t key = 0;
+    for (size_t i = 2; i < m.subject.bytes; i++)
+        key = key * 10 + (uint32_t)(m.subject.at[i] - '0');
+    store_cursor_close(&cursor);
+    return key;
+}
+
+static void a_watcher_gets_every_key_first_while_values_are_replaced(void **state)
+{
+    for (uint32_t history = 1; history <= 2; history++) {
+        struct stream *s = bucket(history);
+        struct consumer *c = watcher(s);
+        assert_true(consumer_counting(c));
+        while (consumer_counting(c)) {
+            for (int i = 0; i < 3; i++)
+                put(s, 'k', 1, 500, 7);
+            assert_int_equal(consumer_count_on(c), 0);
+        }
+        for (uint32_t key = 0; key < KEYS; key++) {
+            if (key % 1000 == 0) put(s, 'k', any(KEYS / 2), 200, 3);
+            assert_int_equal(deliver_key(c), key);
+        }
+        stream_seq *rest = check_alloc(KEYS * sizeof *rest);
+        assert_int_equal(all_of(c, rest), c->num_pending);
+        assert_null(c->latest);
+        free(rest);
+        list_remove(&c->in_stream);
+        consumer_free(c);
+        close_world(state);
+        open_world(state);
+    }
+}
+
+static void a_purge_takes_a_watchers_copies_too(void **state)
+{
+    (void)state;
+    struct stream *s = bucket(1);
+    struct consumer *c = watcher(s);
+    while (consumer_counting(c))
+        assert_int_equal(consumer_count_on(c), 0);
+    put(s, 'k', 0, 100, 1);
+    assert_int_equal(c->num_pending, KEYS + 100);
+    state_world_purge(&w, s, (struct command_purge){.below = 201});
+    assert_int_equal(c->num_pending, KEYS - 100);
+    assert_int_equal(deliver_key(c), 200);
+    list_remove(&c->in_stream);
+    consumer_free(c);
+}
+
+static void a_list_takes_under_a_byte_per_key_of_the_budget(void **state)
+{
+    (void)state;
+    struct stream *s = bucket(1);
+    struct store *store = state_store(s->state);
+    struct consumer *c = watcher(s);
+    while (consumer_counting(c))
+        assert_int_equal(consumer_count_on(c), 0);
+    uint64_t with = store_stats(store).memory_bytes;
+    list_remove(&c->in_stream);
+    consumer_free(c);
+    assert_in_range(with - store_stats(store).memory_bytes, KEYS / 8, KEYS / 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_list_made_in_parts_is_what_it_was_at_the_beginning),
+        TEST(a_watcher_gets_every_key_first_while_values_are_replaced),
+        TEST(a_purge_takes_a_watchers_copies_too),
+        TEST(a_list_takes_under_a_byte_per_key_of_the_budget),
         TEST(so_it_is_with_a_history),
         TEST(after_a_purge_of_all_only_what_is_new_waits),
     };
