@@ -69,6 +69,7 @@ struct stream_apply {
     stream_seq held_from; /* the sweep may find messages from here on that a reader left; 0: none */
     struct audience audience;
     struct bulk bulk;
+    uint64_t charged; /* Its bytes in the memory budget (rows.c). */
     bool counting;  /* some consumer is, perhaps */
     bool restoring; /* fills from a backup */
     bool removed;   /* tell the watcher behind this command */

@@ -111,6 +111,7 @@ struct consumer {
     uint64_t last_at;  /* Entries of that list that were passed. */
     struct slice lent; /* The bytes of consumer_next's last result, if that was a copy. */
     stream_seq resume;
+    uint64_t charged; /* Its bytes in the memory budget (rows.c). */
     bool dirty;      /* apply's: its row must be written */
     bool list_saved;   /* apply's: latest has its row, */
     bool list_changed; /* which says what it was before a reset */

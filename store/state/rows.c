@@ -74,6 +74,18 @@ static void gone(struct state *s, struct key k)
     writer_text16(&s->gone_rows, key_text(&k));
 }
 
+/* ---- memory ---- */
+
+#define ID_BYTES 64 /* A message id with its share of the hash table. */
+
+/* Message ids, TTLs and pending acks stay in memory, and the store's caches make way for them. A
+ * flush brings the figure up to date, since it visits every object that has changed. */
+static void charge(struct state *s, uint64_t *charged, uint64_t bytes)
+{
+    store_charge(s->store, (int64_t)(bytes - *charged));
+    *charged = bytes;
+}
+
 /* ---- saving ---- */
 
 struct save {
@@ -241,6 +253,9 @@ static void save_stream(struct save *v, struct stream *s)
     save_expiry(v, 'x', s, &apply->expiry);
     save_expiry(v, 't', s, &apply->schedules);
     save_bulk(v, s);
+    charge(v->state, &apply->charged,
+           (apply->dedup.tail - apply->dedup.head) * ID_BYTES +
+               (apply->expiry.max + apply->schedules.max) * sizeof(struct expiry_entry));
     struct key k = key_of('s');
     key_add(&k, s->id, 4);
     struct writer *w = begin(v);
@@ -352,6 +367,7 @@ static void save_given_up(struct save *v, struct consumer *c)
 static void save_consumer(struct save *v, struct consumer *c)
 {
     save_given_up(v, c);
+    charge(v->state, &c->charged, c->pending_max * sizeof *c->pending);
     save_list(v, c);
     if (c->list_saved && c->latest == NULL) {
         struct key list = key_consumer('l', c);
@@ -414,6 +430,7 @@ void rows_drop_stream(struct stream *s)
     key_add(&k, s->id, 4);
     gone(s->state, k);
     dedup_drop(&s->apply->dedup, (struct dedup_rows){.del = gone_chunk, .ctx = s});
+    charge(s->state, &s->apply->charged, 0);
     if (s->apply->bulk.saved) gone(s->state, key_bulk(s));
     drop_expiry(s, 'x', &s->apply->expiry);
     drop_expiry(s, 't', &s->apply->schedules);
@@ -421,6 +438,7 @@ void rows_drop_stream(struct stream *s)
 
 void rows_drop_consumer(struct consumer *c)
 {
+    charge(c->stream->state, &c->charged, 0);
     gone(c->stream->state, key_consumer('c', c));
     if (c->list_saved) gone(c->stream->state, key_consumer('l', c));
     if (c->given_up.count != 0 || c->given_up.changed) gone(c->stream->state, key_consumer('u', c));
