@@ -1,5 +1,6 @@
 #include "broker/monitor/current.h"
 
+#include "broker/monitor/status/reports.h"
 #include "store/base/limits.h"
 
 /* A read takes milliseconds, and longer on a slow disk. */
@@ -10,6 +11,8 @@ static void answered(struct read_index *r)
     struct current *c = CONTAINER_OF(r, struct current, read);
     c->asked.ns = 0;
     c->was = true;
+    /* Once /readyz says yes, no other node should still show this one as lagging. */
+    reports_send(c->reports);
 }
 
 static void ask(struct current *c)

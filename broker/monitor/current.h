@@ -10,12 +10,13 @@ struct current {
     struct env *env;
     struct group *group; /* NULL: JetStream is off, or there is no HTTP port. */
     node_id self;
+    struct reports *reports;
     struct read_index read;
     struct mono asked; /* Start of the read in flight; 0: none. */
     bool was;          /* A read has completed under the current leader. */
 };
 
-/* Starts a new read. Also called for the first leader. env, group and self must be set. */
+/* Starts a new read. Also called for the first leader. The fields up to reports are set. */
 void current_leader_changed(struct current *c);
 /* Returns the result of the previous reads, and starts another. */
 bool current_is(struct current *c);

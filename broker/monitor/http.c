@@ -552,7 +552,8 @@ int http_open(struct monitor *m, struct net *net, bool secure, struct http **out
     }
     h->wheel = wheel_new(m->env);
     *(secure ? &m->https_port : &m->http_port) = port;
-    m->current = (struct current){.env = m->env, .group = m->parts->group, .self = m->parts->self};
+    m->current = (struct current){
+        .env = m->env, .group = m->parts->group, .self = m->parts->self, .reports = m->reports};
     LOG(INF, "Starting http%s monitor on %s:%d", secure ? "s" : "", host, port);
     *out = h;
     return 0;

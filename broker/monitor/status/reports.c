@@ -33,6 +33,7 @@ struct reports {
     log_index commits[COMMITS_KEPT]; /* The commit index at the last ticks; a ring. */
     struct report peers[PEERS_MAX];
     size_t peer_count;
+    size_t lagging_sent; /* As leader: followers that the last report showed as not current. */
     struct report_sample history[REPORTS_HISTORY]; /* A ring. */
     size_t history_count;
     struct report_sample second; /* Sums of the ticks of the current second. */
@@ -84,6 +85,17 @@ static size_t measure_lags(const struct reports *r, struct report_lag *out)
     return count;
 }
 
+static size_t count_lagging(const struct reports *r)
+{
+    struct report_lag lags[2 * LIMIT_VOTERS];
+    size_t count = measure_lags(r, lags);
+    size_t lagging = 0;
+    for (size_t i = 0; i < count; i++) {
+        lagging += !lags[i].current;
+    }
+    return lagging;
+}
+
 struct report_lag reports_lag(const struct reports *r, node_id member)
 {
     struct report_lag measured[2 * LIMIT_VOTERS];
@@ -102,11 +114,13 @@ static void send_report(const struct reports *r, node_id to)
 {
     struct monitor *m = r->m;
     const struct report *last = reports_of(r, to);
-    const uint64_t *figures = vitals_figures(m->vitals);
+    uint64_t figures[VITALS];
     struct report_lag lags[2 * LIMIT_VOTERS];
     size_t lag_count = measure_lags(r, lags);
     uint64_t now_ns = env_mono_exact(m->env).ns;
     struct writer w;
+    memcpy(figures, vitals_figures(m->vitals), sizeof figures);
+    if (m->parts->group != NULL) figures[VITAL_APPLIED] = group_applied(m->parts->group);
     writer_init(&w, 512);
     writer_u64(&w, now_ns);
     writer_u64(&w, last == NULL ? 0 : last->peer_sent_ns);
@@ -126,6 +140,16 @@ static void send_report(const struct reports *r, node_id to)
     }
     struct slice body = writer_take(&w);
     cluster_send(m->parts->cluster, to, CLUSTER_CONTROL, FRAME_REPORT, &body, 1);
+}
+
+void reports_send(struct reports *r)
+{
+    struct cluster *cluster = r->m->parts->cluster;
+    struct cluster_peer *p = NULL;
+    r->lagging_sent = count_lagging(r);
+    while (cluster != NULL && (p = cluster_peer_next(cluster, p)) != NULL) {
+        if (p->up && p->level >= LEVEL_REPORTS) send_report(r, p->id);
+    }
 }
 
 static void add_to_sample(struct report_sample *s, const uint64_t *figures)
@@ -153,11 +177,10 @@ static void tick(struct env_timer *t)
     if (parts->group != NULL) r->commits[r->ticks % COMMITS_KEPT] = group_committed(parts->group);
     r->ticks++;
     while (parts->cluster != NULL && (p = cluster_peer_next(parts->cluster, p)) != NULL) {
-        if (!p->up || p->level < LEVEL_REPORTS) continue;
-        const struct report *report = reports_of(r, p->id);
+        const struct report *report = p->up ? reports_of(r, p->id) : NULL;
         if (report != NULL) add_to_sample(&r->second, report->figures);
-        send_report(r, p->id);
     }
+    reports_send(r);
     if (r->ticks % TICKS_PER_S == 0) end_second(r);
     env_timer_start(t, VITALS_SAMPLE_NS);
 }
@@ -225,6 +248,7 @@ take_report(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct
     if (!read_report(body, r->m->env, &report)) return;
     *slot_for(r, from->id) = report;
     if (!from->apart) vitals_note_backup(r->m->vitals, report.figures[VITAL_BACKUP_S]);
+    if (count_lagging(r) < r->lagging_sent) reports_send(r); /* A follower has caught up. */
 }
 
 struct reports *reports_new(struct monitor *m)

@@ -38,6 +38,8 @@ struct reports;
 
 struct reports *reports_new(struct monitor *m);
 void reports_free(struct reports *r);
+/* Sends this node's report to all peers now, in addition to the periodic ones. */
+void reports_send(struct reports *r);
 /* Returns the peer's last report, or NULL if it has sent none in the last seconds. */
 const struct report *reports_of(const struct reports *r, node_id peer);
 /* Returns a member's lag. On a follower it is up to VITALS_SAMPLE_NS old. If no leader has reported

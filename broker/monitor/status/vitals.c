@@ -196,7 +196,6 @@ static void sample_jetstream(struct vitals *v, struct mono now)
     log_term term = group_term(p->group);
     if (v->term != 0 && term > v->term) v->elections += term - v->term;
     v->term = term;
-    v->figures[VITAL_APPLIED] = group_applied(p->group);
     v->figures[VITAL_MEMORY_BYTES] = store.memory_bytes;
     v->figures[VITAL_BUDGET_BYTES] = store.budget_bytes;
     v->figures[VITAL_DISK_FULL] = v->m->engine->disk_full;

@@ -11,7 +11,7 @@
 /* The positions are part of a node's report (reports.c): add new figures at the end.
  * A figure that is not known is 0. */
 enum vital {
-    VITAL_APPLIED,          /* Raft index. */
+    VITAL_APPLIED,          /* Raft index; filled in when a report is sent. */
     VITAL_SYNC_NS,          /* Typical duration of recent syncs of the Raft log. */
     VITAL_DISK_BYTES,       /* Size of the store's file system. */
     VITAL_DISK_FREE_BYTES,  /* Free space on it. */
