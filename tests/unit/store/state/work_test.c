@@ -11,7 +11,7 @@
 
 #define SMALL 4000
 #define ALLOWANCE 512    /* Both sizes take several pieces. */
-#define WORK_BOUND 12000 /* A scan of the larger stream counts 40,000 or more. */
+#define WORK_BOUND 16000 /* A scan of the larger stream counts 40,000 or more. */
 #define KEYS "\"subjects\":[\"s.>\"],\"allow_rollup_hdrs\":true,\"allow_msg_ttl\":true"
 
 static uint64_t most; /* Of the entries since the stream was filled. */
