@@ -82,7 +82,7 @@ static void open_account(struct text token)
     const char *why;
     struct claims_account *a;
     if (claims_account_open(token, &a, &why) != 0) return;
-    (void)claims_revoked(a, a->jwt.subject_text, 5);
+    (void)exports_revoked(&a->revoked, a->jwt.subject_text, 5);
     (void)claims_key_find(a->keys, a->key_count, &a->jwt.issuer);
     for (size_t i = 0; i < a->export_count; i++)
         CHECK(a->exports[i].subject != NULL);
