@@ -227,8 +227,8 @@ static enum hello_reason greeter_login(struct link *l, const struct hello *h, st
     return REASON_NONE;
 }
 
-/* May a greeting on this link make the node exit? Without a password or TLS any process can claim to
- * be its successor. Then only the answer to a route that this node dialled counts. */
+/* May a greeting on this link make the node exit? Without a password or TLS any process can claim
+ * to be its successor. Then only the answer to a route that this node dialled counts. */
 static bool greeter_may_fence(const struct link *l)
 {
     const struct cluster *c = l->cluster;

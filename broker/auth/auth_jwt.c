@@ -112,7 +112,8 @@ enum auth_verdict auth_jwt_check(struct auth *a, struct auth_request *r)
     if (token.bytes == 0 && r->done != NULL && a->o->default_jwt != NULL)
         token = text_of(a->o->default_jwt);
     r->why = "no user JWT";
-    if (token.bytes == 0 || claims_user_open(token, &shown.claims, &r->why) != 0) return AUTH_DENIED;
+    if (token.bytes == 0 || claims_user_open(token, &shown.claims, &r->why) != 0)
+        return AUTH_DENIED;
     shown.signed_nonce = signature_good(r, shown.claims);
     if (auth_jwt_again(a, &shown, &now, &r->why) &&
         !claims_user_from(shown.claims, r->host == NULL ? "" : r->host))

@@ -94,7 +94,8 @@ bool permissions_equal(const struct permissions *a, const struct permissions *b)
         for (size_t i = 0; i < a->lists[l].count; i++) {
             const struct permissions_entry *x = &a->lists[l].entries[i];
             const struct permissions_entry *y = &b->lists[l].entries[i];
-            if (!text_equal(x->subject, y->subject) || !text_equal(x->queue, y->queue)) return false;
+            if (!text_equal(x->subject, y->subject) || !text_equal(x->queue, y->queue))
+                return false;
         }
     }
     return true;

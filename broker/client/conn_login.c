@@ -24,7 +24,8 @@ static void keep_text(char **to, struct text t)
 static int64_t expires_s(const struct conn *c)
 {
     struct sock_tls_info tls = {0};
-    if (c->tls_version != NULL && c->sock != NULL) (void)sock_tls_info(sock_ws_below(c->sock), &tls);
+    if (c->tls_version != NULL && c->sock != NULL)
+        (void)sock_tls_info(sock_ws_below(c->sock), &tls);
     return exports_sooner(c->identity.expires_s, tls.peer_expires_s);
 }
 
@@ -223,9 +224,10 @@ static enum auth_verdict conn_check(struct conn *c)
     c->auth.why = NULL;
     if (!conn_map(c, &c->auth)) return AUTH_DENIED;
     if (c->user[0] != '\0')
-        LOG_NATS(WRN,
-                 "%s - cid:%llu - User \"%.100s\" found in connect proto, but user required from cert",
-                 c->address, (unsigned long long)c->cid, c->user);
+        LOG_NATS(
+            WRN,
+            "%s - cid:%llu - User \"%.100s\" found in connect proto, but user required from cert",
+            c->address, (unsigned long long)c->cid, c->user);
     keep_text(&c->user, text_of(c->auth.identity.user->name));
     LOG(DBG, "%s - cid:%llu - Using certificate name \"%s\" for user", c->address,
         (unsigned long long)c->cid, c->user);

@@ -76,7 +76,8 @@ static void listener_tell_tls(const struct listener *l)
     if (o->tls == NULL) return;
     LOG(INF, "TLS %s for client connections", o->allow_non_tls ? "available" : "required");
     if (tls_conf_first(o->tls, &wait_ns) && wait_ns == 0)
-        LOG_NATS(WRN, "Clients that are not using \"TLS Handshake First\" option will fail to connect");
+        LOG_NATS(WRN,
+                 "Clients that are not using \"TLS Handshake First\" option will fail to connect");
 }
 
 int listener_open(struct listener *l)

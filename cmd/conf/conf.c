@@ -244,7 +244,8 @@ static void warn_unserved(struct conf_loader *l)
                   {"leafnodes.remotes", c->leafnodes.remotes != NULL}};
     for (size_t i = 0; i < ARRAY_COUNT(blocks); i++) {
         if (!blocks[i].given) continue;
-        conf_value_warn(l, NULL, "%s is not supported: its port refuses connections, and nothing is dialled",
+        conf_value_warn(l, NULL,
+                        "%s is not supported: its port refuses connections, and nothing is dialled",
                         blocks[i].name);
     }
 }
@@ -310,9 +311,10 @@ static void finish_websocket(struct conf_loader *l)
         const char *origin = w->allowed_origins.at[i];
         if (strncasecmp(origin, "http://", 7) == 0 || strncasecmp(origin, "https://", 8) == 0)
             continue;
-        conf_value_warn(l, NULL,
-                        "websocket: allowed origin \"%s\" matches no page: it needs http:// or https://",
-                        origin);
+        conf_value_warn(
+            l, NULL,
+            "websocket: allowed origin \"%s\" matches no page: it needs http:// or https://",
+            origin);
     }
 }
 

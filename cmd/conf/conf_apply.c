@@ -184,7 +184,8 @@ static const struct broker_user *user_named(const struct conf_applied *a, const 
 }
 
 /* The credentials of routes and of the WebSocket port. */
-static void apply_other_logins(const struct conf *c, struct conf_applied *a, struct broker_options *o)
+static void
+apply_other_logins(const struct conf *c, struct conf_applied *a, struct broker_options *o)
 {
     o->websocket.no_auth_user = user_named(a, c->websocket.no_auth_user);
     o->websocket.user = c->websocket.authorization.user;

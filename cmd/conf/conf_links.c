@@ -147,8 +147,8 @@ void conf_links_apply(const struct conf *c, struct arena *arena, struct accounts
 static void check_no_function(struct conf_loader *l, const char *account, const char *subject)
 {
     if (subject != NULL && subject_has_account_function(text_of(subject)))
-        conf_value_error(l, NULL, "account %s: \"%s\": {{account-hash()}} is not supported", account,
-                         subject);
+        conf_value_error(l, NULL, "account %s: \"%s\": {{account-hash()}} is not supported",
+                         account, subject);
 }
 
 /* Warns of keys that are for the other kind: streams or services. */

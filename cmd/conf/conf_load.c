@@ -43,7 +43,9 @@ void conf_load_sections(struct conf_loader *l)
     l->last = &l->todo;
 }
 
-void conf_load_check_members(struct conf_loader *l, const char *section, const struct conf_node *map)
+void conf_load_check_members(struct conf_loader *l,
+                             const char *section,
+                             const struct conf_node *map)
 {
     if (map == NULL || map->kind != CONF_MAP) return;
     for (const struct conf_node *n = map->first; n != NULL; n = n->next) {

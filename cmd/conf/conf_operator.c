@@ -180,7 +180,8 @@ static void check_resolver(struct conf_loader *l)
     if (memory)
         conf_load_check_members(l, "resolver", c->resolver);
     else
-        conf_value_error(l, c->resolver, "resolver: only MEMORY with resolver_preload is supported");
+        conf_value_error(l, c->resolver,
+                         "resolver: only MEMORY with resolver_preload is supported");
 }
 
 static void check_without_operator(struct conf_loader *l)

@@ -157,7 +157,8 @@ void conf_tls_finish(struct conf_loader *l)
     if (c->https.port == 0) return;
     if (!t->given)
         conf_value_warn(l, NULL, "the server will not start: TLS cert and key required for HTTPS");
-    if (t->verify || t->verify_and_map || t->pinned_certs.count != 0 || t->connection_rate_limit > 0)
+    if (t->verify || t->verify_and_map || t->pinned_certs.count != 0 ||
+        t->connection_rate_limit > 0)
         conf_value_note(l, "The https monitoring port ignores verify, verify_and_map, pinned_certs "
                            "and connection_rate_limit, as in nats-server");
 }
