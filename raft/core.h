@@ -89,6 +89,11 @@ struct group {
     struct mono contact; /* when a leader was last heard, or we led */
 };
 
+static inline bool group_running(const struct group *g)
+{
+    return g->raft != NULL && !g->restarting && !g->closing && !g->adopting;
+}
+
 static inline bool group_awaits_checkpoint(const struct group *g)
 {
     return g->o.phase == PHASE_AWAITING_CHECKPOINT;

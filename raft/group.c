@@ -13,7 +13,6 @@
 
 #include "raft/core.h"
 #include "raft/log/log_scrub.h"
-#include "raft/salvage.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
@@ -21,11 +20,6 @@
 #define LOG_BYTES_DEFAULT GIB(16) /* 7/8 of it, which stay, are over ten minutes at 20 MB/s */
 #define CHECK_NS (1 * NS_PER_S)
 #define ABSENT_NS (600 * NS_PER_S)
-
-static bool running(const struct group *g)
-{
-    return g->raft != NULL && !g->restarting && !g->closing && !g->adopting;
-}
 
 /* ---- peers ---- */
 
@@ -111,7 +105,7 @@ static bool deliver_late(struct group *g)
 
 void group_after(struct group *g)
 {
-    if (!running(g)) return;
+    if (!group_running(g)) return;
     do {
         if (core_peek_state(g->raft) == CORE_UNAVAILABLE)
             FATAL(EXIT_RAFT, "the consensus core stopped: %s", core_peek_error(g->raft));
@@ -182,11 +176,11 @@ static void turn(struct env_defer *d)
     if (g->closing) return;
     if (g->restarting) restart_step(g);
     handover_tick(g);
-    if (!running(g)) return;
+    if (!group_running(g)) return;
     io_turn(g);
     group_after(g);
     catchup_turn(g);
-    if (!running(g)) return;
+    if (!group_running(g)) return;
     propose_turn(g);
     read_index_turn(g);
     LIST_FOREACH (n, &g->peers) {
@@ -215,7 +209,7 @@ static void tick(struct env_timer *t)
     g->tick_due.ns = now_ns + CORE_TICK_MS * NS_PER_MS;
     env_timer_start(t, CORE_TICK_MS * NS_PER_MS);
     group_wake(g);
-    if (!running(g)) return;
+    if (!group_running(g)) return;
     guard_stall(g, late_ns);
     guard_cand_tick(g);
     bool quiet = g->membership.removed != 0 && !core_peek_leads(g->raft);
@@ -237,7 +231,7 @@ static void on_durable(void *ctx, log_index index)
     if (g->closing) return;
     g->o.sm.log_durable(g->o.sm.ctx, index);
     if (g->raft == NULL) return;
-    if (running(g) && log_full(g->log)) snapshot_check(g); /* not only in a second */
+    if (group_running(g) && log_full(g->log)) snapshot_check(g); /* not only in a second */
     io_durable(g, index);
     stirred(g);
 }
@@ -446,7 +440,7 @@ void group_absent(struct group *g, node_id id)
 
 bool group_has_member(const struct group *g, node_id id)
 {
-    if (!running(g) || core_peek_member(g->raft, id)) return true;
+    if (!group_running(g) || core_peek_member(g->raft, id)) return true;
     return core_peek_change_pending(g->raft) || g->pump.index < core_peek_conf_index(g->raft);
 }
 
@@ -480,138 +474,11 @@ void group_close(struct group *g)
     free(g);
 }
 
-/* ---- what others ask ---- */
-
-bool group_leads(const struct group *g)
-{
-    return running(g) && core_peek_leads(g->raft) && g->guard.leading &&
-           g->pump.index >= g->guard.barrier;
-}
-node_id group_leader(const struct group *g)
-{
-    return running(g) ? guard_leader(g) : 0;
-}
-log_term group_term(const struct group *g)
-{
-    return running(g) ? core_peek_term(g->raft) : g->io.vote.term;
-}
-uint32_t group_epoch(const struct group *g)
-{
-    log_term term = log_vote(g->log).term, last = log_term_at(g->log, log_last(g->log));
-    if (last > term) term = last;
-    return group_is_empty(g) ? 0 : 1 + (uint32_t)(term >> SALVAGE_EPOCH_BITS);
-}
-log_index group_applied(const struct group *g)
-{
-    return g->pump.index;
-}
-log_index group_committed(const struct group *g)
-{
-    return g->committed;
-}
-
-log_index group_log_first(const struct group *g)
-{
-    return log_first(g->log);
-}
-uint64_t group_log_bytes(const struct group *g)
-{
-    return log_total_bytes(g->log);
-}
-uint64_t group_log_writing_ns(const struct group *g)
-{
-    return io_oldest_write_ns(g);
-}
-struct group_times group_times(const struct group *g)
-{
-    return (struct group_times){log_sync_times(g->log), &g->commit_times, &g->apply_times};
-}
-bool group_log_full(const struct group *g)
-{
-    if (log_stuck(g->log)) return true;
-    return log_full(g->log) && !(running(g) && snapshot_would_trim(g));
-}
-uint64_t group_apply_waiting_ns(const struct group *g)
-{
-    return g->pump.pending.at == NULL ? 0 : env_mono(g->env).ns - g->pump.waits.ns;
-}
-
-const char *group_member_name(const struct group *g, const struct core_server *s)
-{
-    const struct peer *p = group_peer(g, s->id);
-    const char *now = s->id == g->self ? g->o.name : p == NULL ? NULL : p->member.name;
-    return now == NULL || now[0] == 0 ? members_name(s->address) : now;
-}
-
-static bool away(const struct group *g, node_id id)
-{
-    const struct peer *p = group_peer(g, id);
-    return id != g->self && (p == NULL || !p->up);
-}
-
-/* Who is away may never come back, and then gives nobody a vote. */
-static size_t standbys_there(const struct group *g)
-{
-    size_t there = 0;
-    for (size_t k = 0; k < core_peek_servers(g->raft); k++) {
-        struct core_server s = core_peek_server(g->raft, k);
-        there += s.role != CORE_VOTER && !away(g, s.id);
-    }
-    return there;
-}
-
-size_t group_members(const struct group *g, struct group_member *out, size_t max)
-{
-    if (!running(g)) return 0;
-    size_t count = core_peek_servers(g->raft);
-    bool grows = membership_grows(core_peek_voters(g->raft), standbys_there(g));
-    if (count > max) count = max;
-    for (size_t k = 0; k < count; k++) {
-        struct core_server s = core_peek_server(g->raft, k);
-        out[k].id = s.id;
-        out[k].voter = s.role == CORE_VOTER;
-        out[k].away = away(g, s.id);
-        out[k].waits = !out[k].voter && grows;
-        snprintf(out[k].name, sizeof out[k].name, "%s", group_member_name(g, &s));
-    }
-    return count;
-}
-
-size_t group_first_members(const struct group *g, struct group_member *out, size_t max)
-{
-    const struct log_facts *f = log_facts(g->log);
-    struct conf c;
-    if (f->config_index != 1 || members_decode(f->config, f->config_bytes, 1, &c) != 0) return 0;
-    size_t count = c.count < max ? c.count : max;
-    for (size_t k = 0; k < count; k++) {
-        out[k] =
-            (struct group_member){.id = c.members[k].id, .voter = c.members[k].role == CORE_VOTER};
-        snprintf(out[k].name, sizeof out[k].name, "%s", c.members[k].name);
-    }
-    return count;
-}
-
-size_t group_peers(const struct group *g, struct group_peer_status *out, size_t max)
-{
-    size_t count = 0;
-    uint64_t now = env_mono(g->env).ns;
-    LIST_FOREACH (n, &g->peers) {
-        const struct peer *p = CONTAINER_OF(n, struct peer, node);
-        if (count == max) break;
-        if (running(g) && !core_peek_member(g->raft, p->id)) continue;
-        uint64_t silent = now > p->heard.ns ? now - p->heard.ns : 1;
-        if (p->heard.ns == 0) silent = 0;
-        out[count++] = (struct group_peer_status){
-            .id = p->id, .match = p->acked, .up = p->up, .silent_ns = silent};
-    }
-    return count;
-}
-
 /* ---- from the transport ---- */
 
 void group_recv(struct group *g, node_id from, enum transport_lane lane, struct slice message)
 {
-    if (!running(g) || from == 0 || from == g->self) return;
+    if (!group_running(g) || from == 0 || from == g->self) return;
     struct peer *p = group_peer_make(g, from);
     p->heard = env_mono(g->env);
     receive_message(g, p, lane, message);
@@ -637,8 +504,8 @@ void group_peer_up(struct group *g, node_id peer)
     propose_link(g, peer);
     p->ask.state = READ_ASK_NONE;
     g->catchup.claimed = 0;
-    if (running(g)) catchup_peer_up(g, p);
-    if (running(g) && g->reads.leader == peer) read_index_restart(g);
+    if (group_running(g)) catchup_peer_up(g, p);
+    if (group_running(g) && g->reads.leader == peer) read_index_restart(g);
     group_wake(g);
 }
 
@@ -657,7 +524,7 @@ void group_peer_down(struct group *g, node_id peer, bool dead)
     peer_stream_reset(p);
     propose_link(g, peer);
     p->ask.state = READ_ASK_NONE; /* its next process's reads begin later than this one's */
-    if (running(g) && dead) guard_hint(g, peer);
+    if (group_running(g) && dead) guard_hint(g, peer);
     group_wake(g);
 }
 
@@ -674,5 +541,5 @@ void group_sm_durable(struct group *g, log_index index, log_term term)
     if (index <= g->durable_index) return;
     g->durable_index = index;
     g->durable_term = term;
-    if (running(g)) snapshot_check(g);
+    if (group_running(g)) snapshot_check(g);
 }
