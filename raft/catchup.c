@@ -120,6 +120,12 @@ void group_checkpoint_fill(struct group *g, struct group_checkpoint *c)
         break;
     }
     if (g->catchup.source.id == 0) g->catchup.source = *c;
+    group_checkpoint_progress(g);
+}
+
+void group_checkpoint_progress(struct group *g)
+{
+    g->catchup.progress_ns = pace_awake_ns(g);
 }
 
 void group_checkpoint_made(struct group *g, const struct group_checkpoint *c)
@@ -160,7 +166,9 @@ static void claim(struct group *g, struct peer *p, log_index index)
 static void forget(struct group *g)
 {
     struct catchup *c = &g->catchup;
-    LOG(INF, "Raft: the checkpoint at %llu isn't needed any more: the log is at %llu",
+    LOG(INF,
+        "Catch-up: the checkpoint at entry %llu is no longer needed; the log has reached entry "
+        "%llu",
         (unsigned long long)c->fetching, (unsigned long long)core_peek_last(g->raft));
     c->fetching = 0;
     c->fetched = false;
@@ -183,6 +191,13 @@ void catchup_offered(struct group *g, struct peer *p, const struct rpc *m)
     c->offered = env_mono(g->env);
     if (g->o.catchup.fetch == NULL || c->fetched) return;
     c->fetching = g->o.catchup.fetch(g->o.catchup.ctx, p->id, m->number, m->index);
+}
+
+void group_checkpoint_failed(struct group *g, node_id source)
+{
+    struct peer *leader = group_peer(g, group_leader(g));
+    struct rpc m = {.type = RPC_SOURCE_FAILED, .candidate = source};
+    if (leader != NULL && leader->level >= PACE_LEVEL) io_send(g, leader, &m, false);
 }
 
 bool group_checkpoint_delegated(const struct group *g, node_id source)
@@ -265,8 +280,10 @@ static void adopt(struct group *g)
         return;
     }
     if (core_peek_state(g->raft) != CORE_FOLLOWER) return;
-    LOG(INF, "Raft: a checkpoint at %llu takes the place of this node's state at %llu",
-        (unsigned long long)c->here.index, (unsigned long long)g->pump.index);
+    LOG(INF,
+        "Catch-up: restarting to replace this node's state (entry %llu) with the checkpoint at "
+        "entry %llu",
+        (unsigned long long)g->pump.index, (unsigned long long)c->here.index);
     g->adopting = true;
     c->here.config.incarnation = log_facts(g->log)->incarnation;
     g->o.catchup.adopt(g->o.catchup.ctx, &c->here);

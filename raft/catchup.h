@@ -14,6 +14,7 @@ struct catchup {
     struct group_checkpoint source; /* ours, that others may fetch; id 0: none, or being made */
     bool wanted;                    /* a follower needs one: to be asked for in this turn */
     struct mono failed;             /* when one couldn't be made; 0: never */
+    uint64_t progress_ns;           /* When the making last advanced, on the awake clock. */
     log_index fetching;             /* what this node fetches is at; 0: nothing */
     bool fetched;                   /* it is here, durable: to be adopted when all is idle */
     struct group_checkpoint here;

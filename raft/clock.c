@@ -21,7 +21,10 @@ void clock_tell(struct group *g, struct peer *p)
 void clock_recv(struct group *g, struct peer *p, const struct rpc *m)
 {
     if (m->number > INT64_MAX / 2) return; /* no clock of this century: no sum may overflow */
-    p->clock = (struct clock_peer){.heard = env_mono(g->env), .wall_ns = (int64_t)m->number};
+    if (pace_just_stalled(g)) return;      /* It may have been queued for the whole stall. */
+    p->clock = (struct clock_peer){.heard = env_mono(g->env),
+                                   .heard_awake_ns = pace_awake_ns(g),
+                                   .wall_ns = (int64_t)m->number};
 }
 
 static int by_time(const void *a, const void *b)
@@ -45,17 +48,15 @@ int64_t clock_now(struct group *g)
     LIST_FOREACH (n, &g->peers) {
         const struct peer *p = CONTAINER_OF(n, struct peer, node);
         uint64_t age = now - p->clock.heard.ns;
-        bool counts = p->up && p->clock.heard.ns != 0 && age < FRESH_NS;
+        bool counts = p->up && p->clock.heard.ns != 0 &&
+                      pace_awake_ns(g) - p->clock.heard_awake_ns < FRESH_NS;
         if (counts && count < LIMIT_VOTERS && core_peek_voter(g->raft, p->id))
             clocks[count++] = p->clock.wall_ns + (int64_t)age;
     }
     int64_t stamped = propose_time(g);
     int64_t most = clock_median(clocks, count, stamped != 0 ? stamped : own), ahead = own - most;
     bool apart = ahead > (int64_t)APART_NS || ahead < -(int64_t)APART_NS;
-    if (apart && !g->clock.apart)
-        LOG_CODE(ERR, LOG_CLOCK, "This node's clock is %lld s %s that of most others, which counts",
-                 llabs(ahead) / (long long)NS_PER_S, ahead > 0 ? "ahead of" : "behind");
-    g->clock.apart = apart;
+    g->clock.ahead_ns = apart ? ahead : 0;
     return apart ? most : own;
 }
 
@@ -67,5 +68,13 @@ void clock_tick(struct group *g)
     LIST_FOREACH (n, &g->peers) {
         clock_tell(g, CONTAINER_OF(n, struct peer, node));
     }
-    (void)clock_now(g); /* whose clock is wrong says so, also where nobody asks for it */
+    (void)clock_now(g);
+    /* One reading is no proof: this process may have stalled between reading its two clocks. */
+    int64_t ahead = g->clock.ahead_ns;
+    g->clock.ticks_apart = ahead == 0 ? 0 : g->clock.ticks_apart + 1;
+    if (g->clock.ticks_apart != 2) return;
+    LOG_CODE(ERR, LOG_CLOCK,
+             "This node's clock is %lld s %s that of the majority, whose time is used instead. "
+             "Synchronise the clocks",
+             llabs(ahead) / (long long)NS_PER_S, ahead > 0 ? "ahead of" : "behind");
 }

@@ -15,11 +15,13 @@ struct rpc;
 /* In struct peer. */
 struct clock_peer {
     struct mono heard; /* 0: never */
+    uint64_t heard_awake_ns; /* The same moment on the awake clock (pace.h). */
     int64_t wall_ns;   /* its clock then, since 1970 */
 };
 struct clock {
     struct mono tell_due;
-    bool apart; /* said: our own clock isn't that of most */
+    int64_t ahead_ns;     /* This node's lead over the majority's clock; 0 if they agree. */
+    uint64_t ticks_apart; /* Consecutive checks at which they disagreed. */
 };
 
 /* Tells the members what time it is here, now and then. */

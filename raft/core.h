@@ -5,6 +5,7 @@
 #include "raft/clock.h"
 #include "raft/core_peek.h"
 #include "raft/delegate.h"
+#include "raft/election.h"
 #include "raft/group.h"
 #include "raft/guard.h"
 #include "raft/handles.h"
@@ -13,6 +14,7 @@
 #include "raft/log/log.h"
 #include "raft/members.h"
 #include "raft/membership.h"
+#include "raft/pace.h"
 #include "raft/peer_stream.h"
 #include "raft/propose.h"
 #include "raft/pump.h"
@@ -26,6 +28,7 @@
 #define CORE_ELECTION_MS 300
 #define CORE_HEARTBEAT_MS 75
 #define CORE_SNAPSHOT_MS 10000
+#define CORE_STALL_NS (60 * NS_PER_MS) /* A tick that is later than this was a stall. */
 
 /* A node that we have a reason to know: it is here, was a moment ago, or is a member. */
 struct peer {
@@ -49,6 +52,8 @@ struct peer {
     struct stream stream;
     struct membership_peer member;
     struct clock_peer clock;
+    struct pace_peer pace;
+    enum election_answer answer;
 };
 
 struct group {
@@ -74,6 +79,8 @@ struct group {
     struct handover handover;
     struct membership membership;
     struct clock clock;
+    struct pace pace;
+    struct election election;
     struct stats_histogram commit_times, apply_times; /* See group_times. */
     struct list peers;
     log_term durable_term; /* where the store stands */
@@ -82,6 +89,7 @@ struct group {
     node_id told_leader; /* what on_leader was told last */
     log_term told_term;
     bool told_self;
+    uint64_t elections; /* See group_elections. */
     struct env_timer tick;
     struct env_defer turn;
     struct mono tick_due, keepalive_due, check_due;

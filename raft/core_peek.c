@@ -209,6 +209,15 @@ void core_peek_install_at(struct raft *r, node_id peer, log_index index)
     CHECK(p != NULL && p->state == PROGRESS_SNAPSHOT);
     p->snapshot_index = index;
 }
+void core_peek_probe_again(struct raft *r, node_id peer, log_index prev)
+{
+    struct raft_progress *p = progress_of(r, peer);
+    if (p == NULL) return;
+    p->state = PROGRESS_PROBE;
+    p->match_index = p->snapshot_index = 0;
+    p->next_index = prev + 1;
+}
+
 bool core_peek_promotes(const struct raft *r)
 {
     return r->state == RAFT_LEADER && r->leader_state.promotee_id != 0;
@@ -228,6 +237,21 @@ uint64_t core_peek_election_ms(const struct raft *r)
 {
     return r->election_timeout;
 }
+void core_peek_election_set(struct raft *r, unsigned base_ms, unsigned drawn_ms)
+{
+    r->election_timeout = base_ms;
+    if (r->state == RAFT_FOLLOWER) r->follower_state.randomized_election_timeout = drawn_ms;
+    if (r->state == RAFT_CANDIDATE) r->candidate_state.randomized_election_timeout = drawn_ms;
+}
+
+void core_peek_retry_with_pre_vote(struct raft *r, uint64_t now_ms)
+{
+    if (r->state != RAFT_CANDIDATE) return;
+    if (core_peek_timer_age_ms(r, now_ms) < r->candidate_state.randomized_election_timeout) return;
+    r->candidate_state.in_pre_vote = true;
+    r->candidate_state.disrupt_leader = false;
+}
+
 void core_peek_timer_restart(struct raft *r, uint64_t now_ms)
 {
     r->election_timer_start = now_ms;

@@ -58,11 +58,17 @@ bool core_peek_installs(const struct raft *r, node_id peer); /* waits for a chec
 /* Where that checkpoint is at: the core waits until the peer has so much. */
 void core_peek_install_at(struct raft *r, node_id peer, log_index index);
 bool core_peek_promotes(const struct raft *r);
+/* Forgets what the peer has acknowledged, and probes it with `prev`. */
+void core_peek_probe_again(struct raft *r, node_id peer, log_index prev);
 node_id core_peek_transfer(const struct raft *r); /* whom leadership is being given to; 0: nobody */
 
 /* Timers, in the core's milliseconds. */
 uint64_t core_peek_timer_age_ms(const struct raft *r, uint64_t now_ms);
 uint64_t core_peek_election_ms(const struct raft *r);
+/* Sets the base election timeout, and the randomized one that is running. */
+void core_peek_election_set(struct raft *r, unsigned base_ms, unsigned drawn_ms);
+/* Makes the next round of a candidate whose timer has expired a pre-vote. */
+void core_peek_retry_with_pre_vote(struct raft *r, uint64_t now_ms);
 void core_peek_timer_restart(struct raft *r, uint64_t now_ms);
 /* The last `ms` don't count. */
 void core_peek_timer_extend(struct raft *r, uint64_t now_ms, uint64_t ms);

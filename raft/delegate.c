@@ -10,6 +10,14 @@
 #define ANSWER_NS (5 * NS_PER_S) /* the first one waits for a state flush */
 #define KEEP_NS (60 * NS_PER_S)  /* whoever fetched it has restarted by then */
 #define HANGS_NS (1 * NS_PER_S)
+#define MAKING_NS (15 * NS_PER_S) /* Without progress for this long, the making hangs. */
+
+static bool making_hangs(const struct group *g)
+{
+    const struct catchup *c = &g->catchup;
+    return c->source.id == 0 && c->source.index != 0 &&
+           pace_awake_ns(g) - c->progress_ns > MAKING_NS;
+}
 
 /* ---- as leader ---- */
 
@@ -40,7 +48,8 @@ bool delegate_ask(struct group *g, struct peer *p, log_index need)
     struct mono now = env_mono(g->env);
     if (group_awaits_checkpoint(g)) return true; /* its successor will see to it */
     if (now.ns >= d->until.ns) {
-        node_id to = g->catchup.source.index >= need ? 0 : choose(g, p);
+        bool own_is_good = g->catchup.source.index >= need && !making_hangs(g) && !d->own_failed;
+        node_id to = own_is_good ? 0 : choose(g, p);
         *d = (struct delegation){.to = to, .failed = d->failed, .index = need};
         if (d->to != 0) d->until.ns = now.ns + KEEP_NS;
     }
@@ -76,6 +85,19 @@ void delegate_result(struct group *g, struct peer *from, const struct rpc *m)
     d->answered = true;
 }
 
+void delegate_failed(struct group *g, struct peer *p, const struct rpc *m)
+{
+    struct delegation *d = &p->delegation;
+    if (!group_leads(g) || m->candidate == 0) return;
+    if (m->candidate == d->to) {
+        give_up(d);
+    } else if (m->candidate == g->self && d->to == 0) {
+        d->own_failed = true;
+        d->until.ns = 0;
+    }
+    if (core_peek_installs(g->raft, p->id)) catchup_send(g, p);
+}
+
 log_index delegate_index(const struct group *g, const struct peer *p)
 {
     return env_mono(g->env).ns < p->delegation.until.ns ? p->delegation.index : 0;
@@ -87,7 +109,8 @@ static bool can_serve(const struct group *g, log_index need)
 {
     struct mono failed = g->catchup.failed;
     if (failed.ns != 0 && env_mono(g->env).ns - failed.ns < KEEP_NS) return false;
-    if (group_log_writing_ns(g) > HANGS_NS || group_apply_waiting_ns(g) > HANGS_NS) return false;
+    if (group_log_overdue_ns(g) > HANGS_NS || group_apply_waiting_ns(g) > HANGS_NS) return false;
+    if (making_hangs(g)) return false;
     return !group_awaits_checkpoint(g) && g->pump.index >= need;
 }
 

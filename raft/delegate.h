@@ -17,6 +17,7 @@ struct delegation {
     struct mono until; /* and no other follower is tried, until then */
     struct mono asked; /* the oldest question without an answer; 0: none */
     bool answered;     /* ever */
+    bool own_failed;   /* The peer could not use the leader's own checkpoint. */
 };
 
 /* ---- as leader ---- */
@@ -25,6 +26,8 @@ struct delegation {
 bool delegate_ask(struct group *g, struct peer *p, log_index need);
 /* A follower's answer. */
 void delegate_result(struct group *g, struct peer *from, const struct rpc *m);
+/* Takes RPC_SOURCE_FAILED: chooses another source for p. */
+void delegate_failed(struct group *g, struct peer *p, const struct rpc *m);
 /* The entry that p will go on from; 0: it fetches no follower's checkpoint. */
 log_index delegate_index(const struct group *g, const struct peer *p);
 /* ---- as follower ---- */

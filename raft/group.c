@@ -108,7 +108,10 @@ void group_after(struct group *g)
     if (!group_running(g)) return;
     do {
         if (core_peek_state(g->raft) == CORE_UNAVAILABLE)
-            FATAL(EXIT_RAFT, "the consensus core stopped: %s", core_peek_error(g->raft));
+            FATAL(EXIT_RAFT,
+                  "Raft stopped with an internal error: %s. Restart this node and report the line "
+                  "as a bug",
+                  core_peek_error(g->raft));
         guard_leadership(g);
     } while (hand_over(g) || (!guard_fig8(g) && replay_stash(g)) || deliver_late(g));
     if (core_peek_commit(g->raft) > g->committed) g->committed = core_peek_commit(g->raft);
@@ -130,6 +133,7 @@ static void announce(struct group *g)
     if (leader == g->told_leader && self == g->told_self && (term == g->told_term || leader == 0))
         return;
     if (leader != g->told_leader || term != g->told_term) read_index_restart(g);
+    if (leader != 0 && (term != g->told_term || g->told_leader == 0)) g->elections++;
     g->told_leader = leader;
     g->told_term = term;
     g->told_self = self;
@@ -161,7 +165,8 @@ static void restart_step(struct group *g)
     core_reset(g);
     g->restarting = false;
     io_start(g);
-    LOG(INF, "Raft: core started again at %llu", (unsigned long long)log_last(g->log));
+    LOG(INF, "Raft restarted at entry %llu to drop an uncommitted membership change",
+        (unsigned long long)log_last(g->log));
 }
 
 void group_restart_core(struct group *g)
@@ -206,12 +211,14 @@ static void tick(struct env_timer *t)
     struct group *g = CONTAINER_OF(t, struct group, tick);
     uint64_t now_ns = env_mono(g->env).ns;
     uint64_t late_ns = now_ns > g->tick_due.ns ? now_ns - g->tick_due.ns : 0;
+    pace_account_stall(g);
     g->tick_due.ns = now_ns + CORE_TICK_MS * NS_PER_MS;
     env_timer_start(t, CORE_TICK_MS * NS_PER_MS);
     group_wake(g);
     if (!group_running(g)) return;
     guard_stall(g, late_ns);
     guard_cand_tick(g);
+    election_tick(g);
     bool quiet = g->membership.removed != 0 && !core_peek_leads(g->raft);
     if (!quiet) io_tick(g);
     group_after(g);
@@ -220,6 +227,7 @@ static void tick(struct env_timer *t)
     guard_replay(g);
     membership_tick(g);
     clock_tick(g);
+    pace_tick(g);
     once_a_second(g, now_ns);
 }
 
@@ -234,6 +242,12 @@ static void on_durable(void *ctx, log_index index)
     if (group_running(g) && log_full(g->log)) snapshot_check(g); /* not only in a second */
     io_durable(g, index);
     stirred(g);
+}
+
+static void on_write(void *ctx, bool finished)
+{
+    struct group *g = ctx;
+    if (!g->closing) pace_log_write(g, finished);
 }
 
 static void on_vote_durable(void *ctx, uint64_t number)
@@ -256,8 +270,8 @@ static int log_fits(struct group *g)
     if (fits && at != 0) fits = log_term_at(g->log, at) == g->durable_term;
     if (fits) return 0;
     LOG_CODE(ERR, LOG_CORRUPT,
-             "%s: the log holds entries %llu to %llu, the store is at %llu (term %llu): they don't "
-             "belong together",
+             "The Raft log in %s (entries %llu to %llu) does not match the state (entry %llu, term "
+             "%llu). One of them is corrupt, or was restored without the other",
              g->o.dir, (unsigned long long)first, (unsigned long long)last,
              (unsigned long long)(group_awaits_checkpoint(g) ? g->o.state_index : at),
              (unsigned long long)g->durable_term);
@@ -293,8 +307,11 @@ static int open_log(struct group *g)
                              .cache_bytes = g->o.cache_bytes,
                              .on_durable = on_durable,
                              .on_vote_durable = on_vote_durable,
+                             .on_write = on_write,
                              .ctx = g};
     int rc = log_open(&lo, &g->log);
+    /* A failed load changes nothing. Only a second one shows that the bytes on disk are wrong. */
+    if (rc == E_CORRUPT) rc = log_open(&lo, &g->log);
     if (rc != 0) return rc;
     find_state(g);
     const struct group_checkpoint *c = g->o.adopt;
@@ -307,7 +324,9 @@ static int open_log(struct group *g)
 int group_open(const struct group_options *o, struct group **out)
 {
     if (!core_peek_version_fits()) {
-        LOG(ERR, "libraft is not version 0.15, the only one that this program knows");
+        LOG_CODE(ERR, LOG_START,
+                 "The installed libraft is not version 0.15, the only one that Gannet supports. "
+                 "Install that version");
         return E_VERSION;
     }
     struct group *g = check_alloc(sizeof *g);
@@ -505,6 +524,8 @@ void group_peer_up(struct group *g, node_id peer)
     p->ask.state = READ_ASK_NONE;
     g->catchup.claimed = 0;
     if (group_running(g)) catchup_peer_up(g, p);
+    p->answer = ELECTION_NO_GRANT;
+    pace_peer_up(g, p);
     if (group_running(g) && g->reads.leader == peer) read_index_restart(g);
     group_wake(g);
 }

@@ -53,7 +53,9 @@ struct group_options {
     struct transport transport;
     uint64_t log_bytes_max; /* while a member is away; default min(16 GiB, 20 % of the disk) */
     uint64_t cache_bytes;
-    uint64_t absent_ns; /* group_absent; default ten minutes */
+    uint64_t absent_ns;     /* After this a member counts as gone for good; default ten minutes. */
+    uint64_t voter_wait_ns; /* The wait for missing voters after all were down (election.h). */
+    bool rejoin; /* This node was removed, and asks to be added again under its old id. */
     struct group_catchup catchup;
     /* The record of a checkpoint that was adopted; the state machine holds it already. Must outlive
      * group_start. NULL: none. Harmless when it was heeded before. */
@@ -95,20 +97,28 @@ void group_scrub(struct group *g, uint64_t bytes_per_second);
 NODISCARD int group_start(struct group *g, node_id self);
 /* Hands leadership over (up to 3 s), to `wanted` or, 0, to anyone; then done, which may be NULL. */
 void group_handover(struct group *g, node_id wanted, void (*done)(void *ctx), void *ctx);
+/* Returns true if a user outside the system account may ask for a handover now: this node has
+ * neither seen nor allowed one for a minute. */
+bool group_allow_user_transfer(struct group *g);
 /* Waits until the log is idle and frees everything; done last. */
 void group_close(struct group *g);
 
 bool group_leads(const struct group *g);     /* leader, own-term entry applied */
 node_id group_leader(const struct group *g); /* 0: none known */
 log_term group_term(const struct group *g);
+/* Returns the number of terms with a leader that this process has seen. */
+uint64_t group_elections(const struct group *g);
 /* 1, and one more for each time that the cluster was recovered (salvage.h); 0: empty. */
 uint32_t group_epoch(const struct group *g);
 log_index group_applied(const struct group *g);
 log_index group_committed(const struct group *g);
 log_index group_log_first(const struct group *g); /* the oldest entry kept */
 uint64_t group_log_bytes(const struct group *g);
-/* How long the oldest write to the log has been under way; 0: none is. */
+/* Returns how long the oldest write to the log has been in flight; 0 if there is none. */
 uint64_t group_log_writing_ns(const struct group *g);
+/* Returns by how much the oldest write to the log has outlasted what the disks of a majority of
+ * other voters need. Stalls of this process do not count. */
+uint64_t group_log_overdue_ns(const struct group *g);
 /* Durations in ns, for metrics. */
 struct group_times {
     const struct stats_histogram *sync;   /* Writing and syncing one batch of the log. */
@@ -129,18 +139,22 @@ size_t group_first_members(const struct group *g, struct group_member *out, size
  * leadership is lost, that is forgotten: say it again until group_members doesn't have it. The
  * leader itself hands over first. E_NOTLEADER, E_NOTFOUND. */
 NODISCARD int group_member_remove(struct group *g, node_id id);
-/* This member isn't named in our config any more, which names all others; 0: none. When most voters
- * say so of one that has been away for ten minutes, it is removed. */
+/* Reports a member that is down and that this node's routes no longer name; 0 if there is none.
+ * The leader removes a member that a majority of the voters reports. */
 void group_absent(struct group *g, node_id id);
 /* Also while a configuration without it isn't applied here yet. */
 bool group_has_member(const struct group *g, node_id id);
 /* The configuration since which this node is no member any more; 0: it is, or may become one. */
 log_index group_removed(const struct group *g);
+/* Returns true if this node has seen a leader since its start. */
+bool group_leader_seen(const struct group *g);
 struct group_peer_status {
     node_id id;
     log_index match;
     bool up;
     uint64_t silent_ns; /* since it was heard; 0: never, as tools read it */
+    uint64_t rtt_ns;    /* Round-trip time; 0 if unknown. */
+    uint64_t sync_ns;   /* Duration of its last log write; 0 if unknown. */
 };
 size_t group_peers(const struct group *g, struct group_peer_status *out, size_t max);
 
@@ -165,6 +179,8 @@ uint64_t propose_outstanding(const struct group *g);
 /* While paused a leader makes no entries of commands: they wait. Elections go on, and reads,
  * which then don't wait `behind` them. */
 void propose_pause(struct group *g, bool paused);
+/* While held, this node's own batches are not given to a leader. */
+void propose_hold(struct group *g, bool held);
 /* From the state machine's watcher, while it applies a batch of this node and incarnation. */
 void propose_batch(struct group *g, uint64_t number);
 void propose_result(struct group *g, const void *result);
@@ -192,6 +208,12 @@ void group_checkpoint_fill(struct group *g, struct group_checkpoint *c);
 void group_checkpoint_made(struct group *g, const struct group_checkpoint *c);
 /* It was dropped, or its making failed. */
 void group_checkpoint_gone(struct group *g);
+/* Notes that the making of this node's checkpoint has advanced. */
+void group_checkpoint_progress(struct group *g);
+/* As follower: asks the leader for another source, because this one hangs or sent bad files. */
+void group_checkpoint_failed(struct group *g, node_id source);
+/* Returns true if peers are connected and none of them could make a checkpoint. */
+bool group_peers_are_stateless(const struct group *g);
 /* As follower: all of what catchup.fetch was called for is here, verified and durable. */
 void group_checkpoint_fetched(struct group *g, const struct group_checkpoint *c);
 

@@ -17,6 +17,16 @@ log_term group_term(const struct group *g)
 {
     return group_running(g) ? core_peek_term(g->raft) : g->io.vote.term;
 }
+bool group_leader_seen(const struct group *g)
+{
+    return g->election.leader_seen;
+}
+
+uint64_t group_elections(const struct group *g)
+{
+    return g->elections;
+}
+
 uint32_t group_epoch(const struct group *g)
 {
     log_term term = log_vote(g->log).term, last = log_term_at(g->log, log_last(g->log));
@@ -40,14 +50,23 @@ uint64_t group_log_bytes(const struct group *g)
 {
     return log_total_bytes(g->log);
 }
-uint64_t group_log_writing_ns(const struct group *g)
-{
-    return io_oldest_write_ns(g);
-}
 struct group_times group_times(const struct group *g)
 {
     return (struct group_times){log_sync_times(g->log), &g->commit_times, &g->apply_times};
 }
+uint64_t group_log_writing_ns(const struct group *g)
+{
+    return io_oldest_write_ns(g);
+}
+
+uint64_t group_log_overdue_ns(const struct group *g)
+{
+    uint64_t writing_ns = io_oldest_write_ns(g);
+    if (writing_ns == 0 || !group_running(g)) return writing_ns;
+    uint64_t usual_ns = 2 * pace_others_sync_ns(g, core_peek_voters(g->raft) / 2 + 1);
+    return writing_ns > usual_ns ? writing_ns - usual_ns : 0;
+}
+
 bool group_log_full(const struct group *g)
 {
     if (log_stuck(g->log)) return true;
@@ -55,7 +74,7 @@ bool group_log_full(const struct group *g)
 }
 uint64_t group_apply_waiting_ns(const struct group *g)
 {
-    return g->pump.pending.at == NULL ? 0 : env_mono(g->env).ns - g->pump.waits.ns;
+    return g->pump.pending.at == NULL ? 0 : pace_awake_ns(g) - g->pump.waits_ns;
 }
 
 const char *group_member_name(const struct group *g, const struct core_server *s)
@@ -99,6 +118,19 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
     return count;
 }
 
+bool group_peers_are_stateless(const struct group *g)
+{
+    if (!group_running(g)) return false;
+    size_t count = 0;
+    LIST_FOREACH (n, &g->peers) {
+        const struct peer *p = CONTAINER_OF(n, struct peer, node);
+        if (!p->up || !core_peek_member(g->raft, p->id)) continue;
+        if (!p->pace.stateless) return false;
+        count++;
+    }
+    return count != 0;
+}
+
 size_t group_first_members(const struct group *g, struct group_member *out, size_t max)
 {
     const struct log_facts *f = log_facts(g->log);
@@ -123,8 +155,12 @@ size_t group_peers(const struct group *g, struct group_peer_status *out, size_t 
         if (group_running(g) && !core_peek_member(g->raft, p->id)) continue;
         uint64_t silent = now > p->heard.ns ? now - p->heard.ns : 1;
         if (p->heard.ns == 0) silent = 0;
-        out[count++] = (struct group_peer_status){
-            .id = p->id, .match = p->acked, .up = p->up, .silent_ns = silent};
+        out[count++] = (struct group_peer_status){.id = p->id,
+                                                  .match = p->acked,
+                                                  .up = p->up,
+                                                  .silent_ns = silent,
+                                                  .rtt_ns = pace_peer_rtt_ns(p),
+                                                  .sync_ns = p->pace.sync_ns};
     }
     return count;
 }

@@ -8,7 +8,6 @@
 #include "store/base/bug.h"
 #include "store/base/logger.h"
 
-#define STALL_NS (60 * NS_PER_MS)
 #define HINT_MS_MIN 2u
 #define HINT_MS_MAX 60u
 #define GREY_HANDOVER_NS (1 * NS_PER_S)
@@ -64,9 +63,10 @@ static void check_committed(const struct group *g, log_index index, log_term lea
     log_term ours = index == 0 ? 0 : core_peek_term_at(g->raft, index);
     if (ours == 0 || ours == leaders) return;
     FATAL(EXIT_RAFT,
-          "the leader lacks entry %llu, which is committed here: was a node's store put back from "
-          "an older copy? Save this node's store folder, which has what the others have lost; "
-          "with an empty one it joins them again",
+          "The leader lacks entry %llu, which this node has committed: another node's volume was "
+          "probably restored from a snapshot. "
+          "Save this node's store folder, which holds messages that the others have lost. Then "
+          "empty it, and the node joins them again",
           (unsigned long long)index);
 }
 
@@ -293,8 +293,7 @@ bool guard_cand_due(struct group *g, struct rpc *out)
  * election, nor give up a leader that is gone and vote for who does. */
 void guard_stall(struct group *g, uint64_t late_ns)
 {
-    if (late_ns > STALL_NS)
-        core_peek_timer_extend(g->raft, io_now_ms(g), late_ns / NS_PER_MS);
+    if (late_ns > CORE_STALL_NS) core_peek_timer_extend(g->raft, io_now_ms(g), late_ns / NS_PER_MS);
 }
 
 /* HINT. The leader's kernel closed its connection: its process is gone, and nobody has to wait for
@@ -308,6 +307,7 @@ void guard_hint(struct group *g, node_id peer)
     if (rank == SIZE_MAX) return;
     core_peek_forget_leader(g->raft);
     uint64_t slot = (HINT_MS_MAX - HINT_MS_MIN) / core_peek_voters(g->raft);
+    slot += pace_rtt_ns(g) / NS_PER_MS; /* The node before must be heard in its slot. */
     uint64_t left = HINT_MS_MIN + rank * slot + env_random(g->env) % (slot * 3 / 4 + 1);
     core_peek_timer_shorten(g->raft, io_now_ms(g), left);
 }
@@ -345,7 +345,7 @@ static void leadership_gained(struct group *g)
         p->acked = p->stashed = 0; /* the streams hold the new term's first messages already */
     }
     gd->barrier = UINT64_MAX;
-    LOG(INF, "Raft: leader in term %llu", (unsigned long long)gd->lead_term);
+    LOG(INF, "This node is the Raft leader in term %llu", (unsigned long long)gd->lead_term);
 }
 
 static void leadership_lost(struct group *g)
@@ -356,7 +356,8 @@ static void leadership_lost(struct group *g)
         p->stashed = 0;
         peer_stream_reset(p);
     }
-    LOG(INF, "Raft: no longer leader, term %llu", (unsigned long long)core_peek_term(g->raft));
+    LOG(INF, "This node is no longer the Raft leader (term %llu)",
+        (unsigned long long)core_peek_term(g->raft));
 }
 
 /* A transfer of an earlier leadership that still runs, up to an election timeout, keeps a new
@@ -437,7 +438,9 @@ void guard_grey(struct group *g)
     bool further = false;
     LIST_FOREACH (n, &g->peers) {
         struct peer *p = CONTAINER_OF(n, struct peer, node);
-        further |= p->acked > log_durable(g->log) && core_peek_voter(g->raft, p->id);
+        /* Where all disks are slow, some follower is always ahead for a moment. */
+        bool quicker = io_oldest_write_ns(g) > GREY_HANDOVER_NS + 2 * p->pace.sync_ns;
+        further |= quicker && p->acked > log_durable(g->log) && core_peek_voter(g->raft, p->id);
     }
     if (!behind || !further || g->propose.paused) {
         gd->behind = false;
@@ -446,7 +449,9 @@ void guard_grey(struct group *g)
     if (gd->behind) return;
     gd->behind = true;
     LOG_CODE(WRN, LOG_DISK,
-             "Raft log: a write hangs for more than a second; handing leadership over");
+             "A write to the Raft log in %s has taken more than a second, and a follower is "
+             "faster. Handing leadership over; check this node's disk",
+             g->o.dir);
     if (!g->handover.active) handover_start(g, 0, NULL, NULL);
 }
 

@@ -26,6 +26,8 @@ void handover_start(struct group *g, node_id wanted, void (*done)(void *ctx), vo
         h->target = h->tried = 0;
         h->term = g->raft == NULL ? 0 : core_peek_term(g->raft);
         h->deadline.ns = env_mono(g->env).ns + HANDOVER_NS;
+        h->retry.ns = 0;
+        if (g->raft != NULL) h->deadline.ns += 2 * election_round_ns(g);
     }
     group_wake(g);
 }
@@ -72,6 +74,8 @@ static void transfer(struct group *g, node_id target)
     struct raft_transfer *req = check_alloc(sizeof *req);
     req->data = g;
     g->handover.target = target;
+    /* The target stores its vote before it asks for ours. A second target would run against it. */
+    g->handover.retry.ns = env_mono(g->env).ns + election_round_ns(g);
     io_enter(g);
     int rc = raft_transfer(g->raft, req, target, transfer_done);
     io_leave(g);
@@ -92,6 +96,7 @@ void handover_tick(struct group *g)
         return;
     }
     if (target == 0 || core_peek_transfer(g->raft) != 0 || core_peek_promotes(g->raft)) return;
-    LOG(INF, "Raft: handing leadership over to %016llx", (unsigned long long)target);
+    if (env_mono(g->env).ns < h->retry.ns) return;
+    LOG(INF, "Handing leadership over to node %s", group_peer(g, target)->member.name);
     transfer(g, target);
 }

@@ -12,6 +12,7 @@ struct handover {
     node_id wanted; /* only this one; 0: any */
     log_term term;  /* success: a leader of a higher term */
     struct mono deadline;
+    struct mono retry; /* No other target is tried before this. */
     void (*done)(void *ctx);
     void *ctx;
 };

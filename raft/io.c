@@ -119,9 +119,7 @@ uint64_t io_oldest_write_ns(const struct group *g)
 {
     struct list_node *n = list_first(&g->io.writing);
     if (n == NULL) return 0;
-    uint64_t since = CONTAINER_OF(n, struct io_append, node)->since.ns;
-    uint64_t now = env_mono(g->env).ns;
-    return now > since ? now - since : 0;
+    return pace_awake_ns(g) - CONTAINER_OF(n, struct io_append, node)->since_ns;
 }
 
 void io_store_vote(struct group *g)
@@ -149,6 +147,7 @@ static int io_set_vote(struct raft_io *io, raft_id id)
 {
     struct group *g = group_of(io);
     g->io.vote.vote = id;
+    election_voted(g);
     io_store_vote(g);
     return 0;
 }
@@ -185,7 +184,7 @@ static int io_append(struct raft_io *io,
     struct io_append *a = check_alloc(sizeof *a);
     a->req = req;
     a->last = log_last(g->log);
-    a->since = env_mono(g->env);
+    a->since_ns = pace_awake_ns(g);
     list_push_back(&g->io.writing, &a->node);
     g->io.unfinished++;
     return 0;
@@ -269,7 +268,11 @@ static void vote_send(struct group *g, struct peer *p, const struct raft_request
                     .index = v->last_log_index,
                     .index_term = v->last_log_term};
     if (v->pre_vote) m.flags |= RPC_PRE_VOTE;
-    if (v->disrupt_leader) m.flags |= RPC_DISRUPT;
+    if (v->disrupt_leader) {
+        m.flags |= RPC_DISRUPT;
+        g->election.transfer = env_mono(g->env);
+    }
+    p->answer = ELECTION_NO_GRANT;
     io_send(g, p, &m, true);
 }
 
@@ -279,6 +282,7 @@ vote_result_send(struct group *g, struct peer *p, const struct raft_request_vote
     struct rpc m = {.type = RPC_VOTE_RESULT, .term = v->term};
     if (v->pre_vote == raft_tribool_true) m.flags |= RPC_PRE_VOTE;
     if (v->vote_granted) m.flags |= RPC_GRANTED;
+    if (!g->election.leader_seen) m.flags |= RPC_COLD;
     guard_preterm(g, &m);
     clock_tell(g, p);
     io_send(g, p, &m, true);
@@ -555,7 +559,11 @@ void io_start(struct group *g)
     io_enter(g);
     rc = raft_start(g->raft);
     io_leave(g);
-    if (rc != 0) FATAL(EXIT_RAFT, "the consensus core can't start: %s", raft_errmsg(g->raft));
+    if (rc != 0)
+        FATAL(EXIT_RAFT,
+              "Raft cannot start from the log in %s: %s. Keep a copy of the store folder and "
+              "report this as a bug",
+              g->o.dir, raft_errmsg(g->raft));
 }
 
 static void core_closed(struct raft *r)

@@ -18,7 +18,7 @@ struct io_append { /* an append of the core that it hasn't been told about yet *
     struct list_node node;
     struct raft_io_append *req;
     log_index last;
-    struct mono since;
+    uint64_t since_ns; /* On the awake clock (pace.h). */
 };
 struct io {
     struct raft_io *raft_io;

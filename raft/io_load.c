@@ -15,8 +15,9 @@
 static void members_at(struct group *g, log_index index, struct conf *out)
 {
     if (members_in_log(g->log, index, out) != 0)
-        FATAL(EXIT_CORRUPT, "Raft log: no readable configuration at or below %llu",
-              (unsigned long long)index);
+        FATAL(EXIT_CORRUPT,
+              "The Raft log in %s has no readable membership entry at or before entry %llu",
+              g->o.dir, (unsigned long long)index);
 }
 
 static void load_entry(struct group *g, log_index i, struct raft_entry *e)

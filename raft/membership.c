@@ -16,10 +16,10 @@
  * A voter that is away gives its vote to a standby that is there. Two of five that are away for ten
  * minutes lose theirs, so that the three who stay survive another failure.
  *
- * Removal: by command, or when it has been away for ten minutes and most voters' configs name all
- * others but not it. The removed server gets nothing any more, not even that entry: it is told so
- * on the control lane, says it in its log, and is quiet from then on. One that was away meanwhile
- * misses its leader, and asks. */
+ * Removal: by command, or when it is down and a majority of the voters report that their configs
+ * no longer name it (cluster/known_nodes.h). The removed server gets nothing any more, not even
+ * that entry: it is told so on the control lane, says it in its log, and is quiet from then on. One
+ * that was away meanwhile misses its leader, and asks. */
 #include "raft/membership.h"
 
 #include <raft.h>
@@ -42,6 +42,8 @@
 #define NEAR_NS (2 * NS_PER_S)
 #define SETTLED_SHARE 10 /* of absent_ns */
 #define APART_NS (10 * NS_PER_S)
+#define UNNAMED_DOWN_NS (3 * NS_PER_S) /* Down for this long, an unnamed member is removed. */
+#define LEVEL_KNOWN_NODES 4
 #define UNWANTED_NS (30 * NS_PER_S) /* whoever commanded it says so again */
 
 static_assert(MEMBERSHIP_COUNT_MAX > LIMIT_VOTERS && MEMBERSHIP_COUNT_MAX <= CONF_MEMBERS_MAX,
@@ -311,11 +313,11 @@ static void changed(struct raft_change *req, int status)
 
 static const char *step_text(enum membership_step step)
 {
-    static const char *const texts[] = {[MEMBERSHIP_ADD] = "adding",
-                                        [MEMBERSHIP_STANDBY] = "sending the log to",
-                                        [MEMBERSHIP_PROMOTE] = "promoting",
-                                        [MEMBERSHIP_DEMOTE] = "taking the vote of",
-                                        [MEMBERSHIP_REMOVE] = "removing"};
+    static const char *const texts[] = {[MEMBERSHIP_ADD] = "adding node",
+                                        [MEMBERSHIP_STANDBY] = "starting replication to node",
+                                        [MEMBERSHIP_PROMOTE] = "giving a vote to node",
+                                        [MEMBERSHIP_DEMOTE] = "taking the vote from node",
+                                        [MEMBERSHIP_REMOVE] = "removing node"};
     return texts[step];
 }
 
@@ -347,14 +349,17 @@ static void change(struct group *g, const struct membership_move *m)
     struct membership *ms = &g->membership;
     if (m->step == MEMBERSHIP_ADD && !has_room(g, m->name)) {
         if (ms->full == 0)
-            LOG_CODE(WRN, LOG_MEMBER, "Raft: no room for the member %s: names are too long",
+            LOG_CODE(WRN, LOG_MEMBER,
+                     "Cannot add node %s: the names of all members together are too long. Use "
+                     "shorter server names",
                      m->name);
         ms->full = 1;
         return;
     }
     if (ms->change == NULL) ms->change = check_alloc(sizeof *ms->change);
     ms->change->data = g;
-    LOG(INF, "Raft: %s %s (%016llx)", step_text(m->step), m->name, (unsigned long long)m->id);
+    LOG(INF, "Membership change: %s %s (%016llx)", step_text(m->step), m->name,
+        (unsigned long long)m->id);
     ms->changing = true;
     /* Who died a moment ago still looks alive. With its vote the others might be no majority, and
      * nobody could lead to take it back: so it gets the vote when it acknowledges this. */
@@ -392,6 +397,8 @@ static size_t absent_for(struct group *g, node_id id)
     LIST_FOREACH (n, &g->peers) {
         const struct peer *p = CONTAINER_OF(n, struct peer, node);
         bool says = p->member.absent == id && since(g, p->member.absent_said, WANTS_NS);
+        /* Older versions also report members that their routes have never named. */
+        if (p->level < LEVEL_KNOWN_NODES) says = says && is_gone(g, id);
         count += says && core_peek_voter(g->raft, p->id);
     }
     return count;
@@ -403,9 +410,11 @@ static void look_who_is_absent(struct group *g)
     struct membership *ms = &g->membership;
     for (size_t k = 0; k < core_peek_servers(g->raft) && ms->unwanted == 0; k++) {
         node_id id = core_peek_server(g->raft, k).id;
-        if (!is_gone(g, id)) continue;
+        const struct peer *p = group_peer(g, id);
+        if (p == NULL || p->up || (since(g, p->left, UNNAMED_DOWN_NS) && !is_gone(g, id))) continue;
         if (absent_for(g, id) <= core_peek_voters(g->raft) / 2) continue;
-        LOG(INF, "Raft: %s is gone, and no config names it any more",
+        LOG(INF,
+            "Node %s is down, and the routes of a majority no longer name it; it will be removed",
             members_name(core_peek_server(g->raft, k).address));
         ms->unwanted = id;
         ms->unwanted_since = env_mono(g->env);
@@ -423,8 +432,8 @@ static void look_who_is_apart(struct group *g)
         if (since(g, g->membership.leads_since, APART_NS)) continue;
         p->member.apart = true;
         LOG_CODE(ERR, LOG_MEMBER,
-                 "Raft: %s is connected, but no member here: it was removed, or has data of its own "
-                 "since it ran alone. It joins when its store folder is emptied",
+                 "Node %s is connected, but no member here: it was removed, or has data of its own "
+                 "from running alone. To add it, stop it and empty its store folder",
                  p->member.name);
     }
 }
@@ -477,7 +486,8 @@ static void ask(struct group *g)
 {
     struct membership *ms = &g->membership;
     struct mono now = env_mono(g->env);
-    bool member = core_peek_member(g->raft, g->self);
+    bool rejoins = g->o.rejoin && !g->election.leader_seen;
+    bool member = core_peek_member(g->raft, g->self) && !rejoins;
     if (led(g) || ms->led.ns == 0) ms->led = now;
     if (member && now.ns - ms->led.ns < LEADERLESS_NS) return;
     struct rpc m = {.type = RPC_JOIN, .index = core_peek_conf_index(g->raft)};
@@ -522,7 +532,8 @@ static void told(struct group *g, const struct rpc *m)
     g->membership.removed = m->index;
     core_peek_forget_leader(g->raft);
     LOG_CODE(ERR, LOG_MEMBER,
-             "Raft: this node is no member since configuration %llu; it takes no part any more",
+             "This node was removed from the cluster at entry %llu. It restarts without JetStream "
+             "data and forwards its clients' requests to the members",
              (unsigned long long)m->index);
 }
 
@@ -547,7 +558,8 @@ void membership_tick(struct group *g)
     if (ms->removed != 0) return;
     if (now_ns >= ms->look_due.ns) {
         ms->look_due.ns = now_ns + LOOK_NS;
-        if (core_peek_leads(g->raft)) lead(g);
+        /* After a stall every peer looks silent until its messages are read. */
+        if (core_peek_leads(g->raft) && !pace_just_stalled(g)) lead(g);
     }
     if (now_ns < ms->ask_due.ns || g->raft == NULL) return;
     ms->ask_due.ns = now_ns + ASK_NS;
@@ -580,20 +592,21 @@ static const struct members_member *member_of(const struct conf *c, node_id id)
 
 static void log_change(const struct conf *before, const struct conf *now)
 {
-    static const char *const roles[] = {[CORE_STANDBY] = "receives the log",
+    static const char *const roles[] = {[CORE_STANDBY] =
+                                            "is a standby (receives the log, has no vote)",
                                         [CORE_VOTER] = "is a voter",
-                                        [CORE_SPARE] = "is to be a member"};
+                                        [CORE_SPARE] = "was added and waits for replication"};
     for (size_t k = 0; k < now->count; k++) {
         const struct members_member *m = &now->members[k];
         const struct members_member *old = member_of(before, m->id);
         if (old == NULL || old->role != m->role)
-            LOG(INF, "Raft: %s (%016llx) %s since configuration %llu", m->name,
-                (unsigned long long)m->id, roles[m->role], (unsigned long long)now->index);
+            LOG(INF, "Node %s (%016llx) %s as of entry %llu", m->name, (unsigned long long)m->id,
+                roles[m->role], (unsigned long long)now->index);
     }
     for (size_t k = 0; k < before->count; k++) {
         const struct members_member *m = &before->members[k];
         if (member_of(now, m->id) == NULL)
-            LOG(INF, "Raft: %s (%016llx) is no member since configuration %llu", m->name,
+            LOG(INF, "Node %s (%016llx) was removed from the cluster at entry %llu", m->name,
                 (unsigned long long)m->id, (unsigned long long)now->index);
     }
 }
@@ -605,6 +618,9 @@ void membership_applied(struct group *g, const struct conf *before, const struct
     if (!core_peek_leads(g->raft)) return;
     for (size_t k = 0; k < before->count; k++) {
         struct peer *p = group_peer(g, before->members[k].id);
-        if (p != NULL && member_of(now, p->id) == NULL) tell_removed(g, p, now->index);
+        /* A leader that replays its log may pass the removal of a node that has rejoined since. */
+        bool removed =
+            p != NULL && member_of(now, p->id) == NULL && !core_peek_member(g->raft, p->id);
+        if (removed) tell_removed(g, p, now->index);
     }
 }

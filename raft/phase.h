@@ -17,8 +17,16 @@ enum node_phase {
     /* The state is corrupt and the log is intact. The node votes and stores entries, applies
      * nothing, leads only to hand over, and fetches a checkpoint from a peer. */
     PHASE_AWAITING_CHECKPOINT,
+    /* The state is corrupt and no peer has a checkpoint. The node votes and stores entries, and
+     * applies nothing until it has scanned its blocks and fetched the bad ones from its peers. */
+    PHASE_REPAIRING,
+    /* The log is corrupt. The store stays in place, since it may be the best copy there is, and the
+     * node runs on an empty stand-in. It quarantines the store when it meets a peer with data. */
+    PHASE_AWAITING_PEER,
     /* The store was quarantined. The node has a new identity and is not a full member yet. */
     PHASE_REJOINING,
+    /* The cluster has removed this node. It runs without its store until it is invited back. */
+    PHASE_REMOVED,
     /* The node shuts down, and starts no recovery any more. */
     PHASE_STOPPING,
 };
@@ -33,10 +41,13 @@ static inline bool phase_may_follow(enum node_phase from, enum node_phase to)
     case PHASE_SERVING:
         return to == PHASE_STATE_UNFIT;
     case PHASE_AWAITING_CHECKPOINT:
-        return to == PHASE_OPENING; /* The log turned out to be corrupt, too. */
+        return to == PHASE_AWAITING_PEER; /* The log turned out to be corrupt, too. */
+    case PHASE_REPAIRING:
     case PHASE_REJOINING:
         return to == PHASE_SERVING || to == PHASE_STATE_UNFIT;
     case PHASE_STATE_UNFIT:
+    case PHASE_AWAITING_PEER:
+    case PHASE_REMOVED:
     case PHASE_STOPPING:
         return false;
     }

@@ -353,7 +353,7 @@ static void give_to_leader(struct group *g)
     struct propose *p = of(g);
     node_id leader = guard_leader(g);
     log_term term = core_peek_term(g->raft);
-    if (leader == 0) return;
+    if (leader == 0 || p->held) return;
     bool again = leader != p->sent_to || term != p->sent_term;
     if (again) {
         p->sent_to = leader;
@@ -518,6 +518,12 @@ void propose_pause(struct group *g, bool paused)
     group_wake(g);
 }
 
+void propose_hold(struct group *g, bool held)
+{
+    of(g)->held = held;
+    group_wake(g);
+}
+
 static bool may_propose(struct group *g)
 {
     struct propose *p = of(g);
@@ -538,7 +544,7 @@ static bool may_propose(struct group *g)
 static void tell_open(struct group *g, bool gather)
 {
     struct propose *p = of(g);
-    if (!gather && p->commands != 0 && !p->told) {
+    if (!gather && !p->held && p->commands != 0 && !p->told) {
         p->told = true;
         tell(g, p->writer.base + ENTRY_HEAD_BYTES, p->writer.bytes - ENTRY_HEAD_BYTES);
     }

@@ -29,6 +29,7 @@ struct propose {
     struct list pack;       /* as leader: batches that wait for an entry */
     size_t pack_bytes;
     bool paused;
+    bool held; /* See propose_hold. */
     struct origins origins;
     struct batch *applying;
     uint32_t command;     /* of applying: whose result is next */

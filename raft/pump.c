@@ -65,7 +65,7 @@ static void pass_change(struct group *g, log_index i, struct slice bytes)
     struct conf before = g->pump.conf;
     int rc = members_decode(bytes.at, bytes.bytes, i, &g->pump.conf);
     if (rc != 0)
-        FATAL(EXIT_CORRUPT, "Raft log: the configuration at %llu can't be read",
+        FATAL(EXIT_CORRUPT, "Cannot decode the membership entry %llu of the Raft log",
               (unsigned long long)i);
     membership_applied(g, &before, &g->pump.conf);
 }
@@ -74,7 +74,8 @@ static int apply_command(struct group *g, log_index i, log_term term, struct sli
 {
     int rc = g->o.sm.apply(g->o.sm.ctx, i, term, payload);
     if (rc == E_AGAIN || rc == E_BUSY) return rc;
-    if (rc != 0) FATAL(EXIT_BUG, "apply of %llu: %s", (unsigned long long)i, err_text(rc));
+    if (rc != 0)
+        FATAL(EXIT_BUG, "Cannot apply entry %llu: %s", (unsigned long long)i, err_text(rc));
     pump_stamp(g, payload);
     propose_entry_applied(g);
     return 0;
@@ -91,13 +92,14 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
     p->pending = (struct slice){0};
     int rc = again ? 0 : fetch_get(&p->fetch, i, term, limit, &payload);
     if (rc == E_AGAIN) return rc;
-    if (rc != 0) FATAL(EXIT_BUG, "the payload of %llu is gone", (unsigned long long)i);
+    if (rc != 0)
+        FATAL(EXIT_BUG, "Committed entry %llu is missing from the Raft log", (unsigned long long)i);
     if (log_type_at(g->log, i) == LOG_COMMAND) {
         rc = apply_command(g, i, term, payload);
         if (rc != 0) {
             p->pending = payload;
             p->refused = true;
-            if (!again || rc == E_BUSY) p->waits = env_mono(g->env);
+            if (!again || rc == E_BUSY) p->waits_ns = pace_awake_ns(g);
             return rc;
         }
     } else {

@@ -13,7 +13,7 @@ struct pump {
     log_index index;      /* everything up to here went through the state machine */
     log_term term;        /* of that entry */
     bool refused;         /* the state machine said E_AGAIN: wait for group_sm_ready */
-    struct mono waits;    /* since when it refuses that entry */
+    uint64_t waits_ns;    /* When `pending` was first refused, on the awake clock. */
     bool running;         /* on the stack: what apply calls may not come back in */
     struct conf conf;     /* the newest configuration applied */
     struct entry_header stamp;   /* of the newest command applied or appended */

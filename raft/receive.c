@@ -171,10 +171,22 @@ static int receive_append(struct group *g, struct peer *p, struct slice message)
 
 /* ---- the rest ---- */
 
+/* Results arrive in order, so a follower that rejects an entry which it has acknowledged has lost
+ * it. libraft would ignore the rejection as stale, and never send the entry again. */
+static void forget_acknowledgements(struct group *g, struct peer *p, log_index rejected)
+{
+    pace_peer_rolled_back(g, p, p->acked);
+    p->acked = p->stashed = p->applied = 0;
+    peer_stream_reset(p);
+    core_peek_probe_again(g->raft, p->id, rejected);
+}
+
 static void receive_result(struct group *g, struct peer *p, const struct rpc *m)
 {
-    bool leads = core_peek_leads(g->raft);
-    if (leads && m->term == core_peek_term(g->raft) && m->rejected == 0) {
+    bool current = core_peek_leads(g->raft) && m->term == core_peek_term(g->raft);
+    if (current && m->rejected != 0 && m->rejected <= p->acked)
+        forget_acknowledgements(g, p, m->rejected);
+    if (current && m->rejected == 0) {
         log_index last = core_peek_last(g->raft);
         log_index acked = m->index < last ? m->index : last;
         if (acked > p->acked) p->acked = acked;
@@ -196,7 +208,10 @@ static void receive_vote(struct group *g, struct peer *p, const struct rpc *m)
 {
     if (m->candidate != p->id || guard_xfer(g, m)) return;
     guard_age(g, m);
-    if (m->flags & RPC_DISRUPT) guard_delay_yield(g, m->term);
+    if (m->flags & RPC_DISRUPT) {
+        g->election.transfer = env_mono(g->env);
+        guard_delay_yield(g, m->term);
+    }
     if (!core_peek_member(g->raft, g->self)) {
         receive_deliver(g, p, m);
         return;
@@ -212,15 +227,17 @@ static void receive_timeout_now(struct group *g, struct peer *p, const struct rp
 }
 
 static void (*const receivers[RPC_TYPES])(struct group *, struct peer *, const struct rpc *) = {
-    [RPC_APPEND_RESULT] = receive_result, [RPC_VOTE] = receive_vote,
-    [RPC_VOTE_RESULT] = receive_deliver,  [RPC_TIMEOUT_NOW] = receive_timeout_now,
-    [RPC_KEEPALIVE] = guard_contact,      [RPC_KEEPALIVE_ECHO] = guard_contact,
-    [RPC_READ_PROBE] = read_index_recv,   [RPC_READ_ANSWER] = read_index_recv,
-    [RPC_READ_ASK] = read_index_recv,     [RPC_READ_INDEX] = read_index_recv,
-    [RPC_ABSENT] = membership_recv,       [RPC_JOIN] = membership_recv,
-    [RPC_NO_MEMBER] = membership_recv,    [RPC_CHECKPOINT] = catchup_offered,
-    [RPC_REFILL] = catchup_asked,         [RPC_CLOCK] = clock_recv,
-    [RPC_DELEGATE] = delegate_asked,      [RPC_DELEGATE_RESULT] = delegate_result,
+    [RPC_APPEND_RESULT] = receive_result,  [RPC_VOTE] = receive_vote,
+    [RPC_VOTE_RESULT] = election_receive,  [RPC_TIMEOUT_NOW] = receive_timeout_now,
+    [RPC_KEEPALIVE] = guard_contact,       [RPC_KEEPALIVE_ECHO] = guard_contact,
+    [RPC_READ_PROBE] = read_index_recv,    [RPC_READ_ANSWER] = read_index_recv,
+    [RPC_READ_ASK] = read_index_recv,      [RPC_READ_INDEX] = read_index_recv,
+    [RPC_ABSENT] = membership_recv,        [RPC_JOIN] = membership_recv,
+    [RPC_NO_MEMBER] = membership_recv,     [RPC_CHECKPOINT] = catchup_offered,
+    [RPC_REFILL] = catchup_asked,          [RPC_CLOCK] = clock_recv,
+    [RPC_DELEGATE] = delegate_asked,       [RPC_DELEGATE_RESULT] = delegate_result,
+    [RPC_STATUS] = pace_receive,           [RPC_STATUS_ECHO] = pace_receive,
+    [RPC_SOURCE_FAILED] = delegate_failed,
 };
 
 static int receive_small(struct group *g, struct peer *p, struct slice message)
@@ -271,7 +288,9 @@ void receive_message(struct group *g,
     slice_release(&owned);
     if (rc < 0 && !p->malformed_told) {
         p->malformed_told = true;
-        LOG_CODE(ERR, LOG_PEER, "Raft: a message of peer %016llx was dropped: %s",
-                 (unsigned long long)p->id, err_text(rc));
+        LOG_CODE(ERR, LOG_PEER,
+                 "Dropped a Raft message from node %s (%016llx): %s. If this repeats, compare the "
+                 "versions of both nodes",
+                 p->member.name, (unsigned long long)p->id, err_text(rc));
     }
 }

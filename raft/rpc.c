@@ -16,15 +16,17 @@ enum rpc_field {
     REJECTED = 16,
     CANDIDATE = 32,
     FLAGS = 64,
+    COMMIT = 128,
+    SYNC = 256,
 };
 
 #define RPC_HEAD_BYTES 2
 /* No election gets near it. A term is adopted and stored: behind the highest there is no next. */
 #define RPC_TERM_MAX (UINT64_MAX / 2)
-#define RPC_SMALL_BYTES_MAX (RPC_HEAD_BYTES + 6 * 8 + 1)
+#define RPC_SMALL_BYTES_MAX (RPC_HEAD_BYTES + 8 * 8 + 1)
 
 /* clang-format off */
-static const uint8_t rpc_fields[RPC_TYPES] = {
+static const uint16_t rpc_fields[RPC_TYPES] = {
     [RPC_APPEND_RESULT]  = TERM | INDEX | REJECTED,
     [RPC_VOTE]           = TERM | INDEX | INDEX_TERM | CANDIDATE | FLAGS,
     [RPC_VOTE_RESULT]    = TERM | FLAGS,
@@ -43,6 +45,9 @@ static const uint8_t rpc_fields[RPC_TYPES] = {
     [RPC_REFILL]         = INDEX,
     [RPC_DELEGATE]       = TERM | INDEX | CANDIDATE,
     [RPC_DELEGATE_RESULT] = TERM | NUMBER | INDEX | CANDIDATE,
+    [RPC_STATUS]         = NUMBER | INDEX | COMMIT | SYNC | FLAGS,
+    [RPC_STATUS_ECHO]    = NUMBER | FLAGS,
+    [RPC_SOURCE_FAILED]  = CANDIDATE,
 };
 /* clang-format on */
 
@@ -55,7 +60,7 @@ static void head_put(struct writer *w, enum rpc_type type)
 struct slice rpc_encode(const struct rpc *m)
 {
     CHECK(m->type > 0 && m->type < RPC_TYPES);
-    uint8_t fields = rpc_fields[m->type];
+    uint16_t fields = rpc_fields[m->type];
     CHECK(fields != 0);
     struct slice s = slice_alloc(RPC_SMALL_BYTES_MAX);
     struct writer w = writer_over(s.at, s.bytes);
@@ -66,6 +71,8 @@ struct slice rpc_encode(const struct rpc *m)
     if (fields & INDEX_TERM) writer_u64(&w, m->index_term);
     if (fields & REJECTED) writer_u64(&w, m->rejected);
     if (fields & CANDIDATE) writer_u64(&w, m->candidate);
+    if (fields & COMMIT) writer_u64(&w, m->commit);
+    if (fields & SYNC) writer_u64(&w, m->sync_ns);
     if (fields & FLAGS) writer_u8(&w, m->flags);
     s.bytes = w.bytes;
     return s;
@@ -91,7 +98,7 @@ int rpc_decode(struct slice message, struct rpc *out)
     struct reader r = reader_of(message.at, message.bytes);
     int type = head_get(&r);
     if (type < 0) return type;
-    uint8_t fields = rpc_fields[type];
+    uint16_t fields = rpc_fields[type];
     if (fields == 0) return E_MALFORMED;
     *out = (struct rpc){.type = (enum rpc_type)type};
     if (fields & TERM) out->term = reader_u64(&r);
@@ -100,6 +107,8 @@ int rpc_decode(struct slice message, struct rpc *out)
     if (fields & INDEX_TERM) out->index_term = reader_u64(&r);
     if (fields & REJECTED) out->rejected = reader_u64(&r);
     if (fields & CANDIDATE) out->candidate = reader_u64(&r);
+    if (fields & COMMIT) out->commit = reader_u64(&r);
+    if (fields & SYNC) out->sync_ns = reader_u64(&r);
     if (fields & FLAGS) out->flags = reader_u8(&r);
     if ((fields & TERM) && (out->term == 0 || out->term > RPC_TERM_MAX)) return E_MALFORMED;
     return r.bad || reader_left(&r) != 0 ? E_MALFORMED : 0;

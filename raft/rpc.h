@@ -1,7 +1,8 @@
 /* rpc.h - the messages between the members of a group, as bytes.
  *
  *   message: u8 version (1), u8 type, then by type, in this order, what rpc.c's table says:
- *            u64 term, u64 number, u64 index, u64 index_term, u64 rejected, u64 candidate, u8 flags
+ *            u64 term, u64 number, u64 index, u64 index_term, u64 rejected, u64 candidate,
+ *            u64 commit, u64 sync_ns, u8 flags
  *   APPEND:  u64 term, u64 prev, u64 prev_term, u64 commit, u8 flags, u32 count,
  *            count x {u64 term, u8 type, u32 bytes}, then the payloads one after another
  *   BATCH:   u64 term of the leader that it is for, u64 first, then one origin batch
@@ -33,14 +34,18 @@ enum rpc_type {
     RPC_READ_ASK,       /* number of the request: a follower wants a read index */
     RPC_READ_INDEX,     /* number, index */
     RPC_BATCH,
-    RPC_JOIN,      /* index of the newest configuration it knows, flags: who am I to you? */
-    RPC_ABSENT,    /* candidate: a member that the sender's config doesn't name */
-    RPC_NO_MEMBER, /* index of the configuration since which the receiver isn't one */
+    RPC_JOIN,       /* index of the newest configuration it knows, flags: who am I to you? */
+    RPC_ABSENT,     /* candidate: a member that the sender's config doesn't name */
+    RPC_NO_MEMBER,  /* index of the configuration since which the receiver isn't one */
     RPC_CHECKPOINT, /* term, number (its id), index, index_term: fetch this, your log is too old */
     RPC_REFILL,     /* index: my state is damaged, a checkpoint there or later would mend it */
-    RPC_CLOCK,  /* number: ns since 1970, by the sender's clock */
-    RPC_DELEGATE, /* term, candidate, index: offer that node a checkpoint there or later */
+    RPC_CLOCK,      /* number: ns since 1970, by the sender's clock */
+    RPC_DELEGATE,   /* term, candidate, index: offer that node a checkpoint there or later */
     RPC_DELEGATE_RESULT, /* term, candidate, number (its id; 0: being made), index */
+    /* Feature level 4: */
+    RPC_STATUS,        /* number (the sender's time), index (last), commit, sync_ns, flags */
+    RPC_STATUS_ECHO,   /* number (as received; 0: none), flags */
+    RPC_SOURCE_FAILED, /* candidate: that node's checkpoint could not be fetched or used */
     RPC_TYPES
 };
 enum rpc_flag {
@@ -48,8 +53,11 @@ enum rpc_flag {
     RPC_DISRUPT = 2,
     RPC_GRANTED = 4,
     RPC_YES = 8,
-    RPC_QUIET = 16, /* only news of the commit index: no answer unless it is refused */
-    RPC_MEMBER = 32, /* the sender takes itself for a member */
+    RPC_QUIET = 16,      /* only news of the commit index: no answer unless it is refused */
+    RPC_MEMBER = 32,     /* the sender takes itself for a member */
+    RPC_COLD = 64,       /* In a vote result: the sender has seen no leader since its start. */
+    RPC_STATELESS = 1,   /* In a status: the sender could make no checkpoint. */
+    RPC_ROLLED_BACK = 1, /* In a status echo: the receiver has lost entries. */
 };
 
 struct rpc {
@@ -60,6 +68,8 @@ struct rpc {
     log_term index_term;
     log_index rejected;
     node_id candidate;
+    log_index commit;
+    uint64_t sync_ns;
     uint8_t flags;
 };
 /* An AppendEntries as it travels. `entries` and `payloads` lie in the message. */

@@ -31,6 +31,8 @@ struct log_options {
     void (*on_durable)(void *ctx, log_index index);
     /* All votes stored up to this number are durable. */
     void (*on_vote_durable)(void *ctx, uint64_t number);
+    /* A batch is about to be written, or is durable and about to be announced. May be NULL. */
+    void (*on_write)(void *ctx, bool finished);
     void *ctx;
 };
 

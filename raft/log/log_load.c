@@ -47,14 +47,16 @@ struct load {
 
 static int damaged(const struct segment *s, uint64_t at, const char *why)
 {
-    LOG_CODE(ERR, LOG_CORRUPT, "%s at %llu: %s; nothing was changed", s->path,
+    LOG_CODE(ERR, LOG_CORRUPT,
+             "The Raft log file %s is corrupt at offset %llu: %s; nothing was changed", s->path,
              (unsigned long long)at, why);
     return E_CORRUPT;
 }
 
 static int damaged_log(const struct load *d, const char *why)
 {
-    LOG_CODE(ERR, LOG_CORRUPT, "log in %s: %s; nothing was changed", d->l->dir, why);
+    LOG_CODE(ERR, LOG_CORRUPT, "The Raft log in %s is corrupt: %s; nothing was changed", d->l->dir,
+             why);
     return E_CORRUPT;
 }
 
@@ -102,7 +104,8 @@ static int foreign(const struct load *d, const struct segment *s, const uint8_t 
     if (!log_page_claim(page, 0, &format, &claimed)) return 0;
     if (claimed.identity == d->l->owner.identity && claimed.group == d->l->owner.group)
         return format <= LOG_PAGE_FORMAT ? 0 : E_VERSION;
-    LOG_CODE(ERR, LOG_CORRUPT, "%s belongs to another node or cluster; nothing was changed",
+    LOG_CODE(ERR, LOG_CORRUPT,
+             "The Raft log file %s belongs to another node or cluster; nothing was changed",
              s->path);
     return E_FOREIGN;
 }
@@ -338,8 +341,10 @@ static int settle(struct load *d)
     while (rc == 0 && d->unclear_count > 0)
         rc = free_unclear(d, d->unclear[--d->unclear_count]);
     if (rc == 0 && d->scan.torn_pages > 0) {
-        LOG(INF, "log in %s: cut %u pages of a write that never ended, after entry %llu", d->l->dir,
-            d->scan.torn_pages, (unsigned long long)d->scan.state.last);
+        LOG(INF,
+            "Raft log in %s: discarded %u pages of an unfinished, unacknowledged write after entry "
+            "%llu",
+            d->l->dir, d->scan.torn_pages, (unsigned long long)d->scan.state.last);
         rc = wipe(d->scan.segment, d->scan.page, d->scan.torn_pages);
     }
     return rc == 0 ? renew_newest(d) : rc;

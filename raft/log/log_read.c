@@ -102,8 +102,11 @@ static void read_run(struct env_job *job)
     bool follows = a->seq == w->slot.seq && first >= a->first && first <= a->first + a->count;
     if (follows && first + count <= a->first + a->count && take_from(w, a, first, count) == 0)
         return;
-    w->rc = read_pages(w, a, first, count, follows ? AHEAD_PAGES : 0);
-    if (w->rc == 0) w->rc = take_from(w, a, first, count);
+    /* One bad read may be a fault of the transfer. Only a second one counts. */
+    for (unsigned reads = 0; reads == 0 || (reads == 1 && w->rc != 0); reads++) {
+        w->rc = read_pages(w, a, first, count, follows ? AHEAD_PAGES : 0);
+        if (w->rc == 0) w->rc = take_from(w, a, first, count);
+    }
     if (count <= AHEAD_PAGES) return;
     free(a->pages); /* one large entry's: not kept for ever */
     *a = (struct log_ahead){0};
@@ -122,9 +125,10 @@ static void read_done(struct env_job *job)
     int rc = w->rc;
     if (!current) rc = E_NOTFOUND;
     if (current && rc != 0) {
-        LOG_CODE(ERR, LOG_CORRUPT, "%s at %u: entry %llu can't be read: %s", w->segment->path,
-                 w->slot.offset, (unsigned long long)request->index, err_text(rc));
-        FATAL(err_exit(rc), "the log in %s can't be read", l->dir);
+
+        FATAL(err_exit(rc),
+              "Cannot read entry %llu of the Raft log from %s at offset %u: %s. Check the disk",
+              (unsigned long long)request->index, w->segment->path, w->slot.offset, err_text(rc));
     }
     list_remove(&w->node);
     free(w);

@@ -29,8 +29,9 @@ struct reading {
 
 static int damaged(const struct reading *r, uint64_t at, const char *why)
 {
-    LOG_CODE(ERR, LOG_CORRUPT, "%s at %llu: %s; nothing was changed", r->scan->segment->path,
-             (unsigned long long)at, why);
+    LOG_CODE(ERR, LOG_CORRUPT,
+             "The Raft log file %s is corrupt at offset %llu: %s; nothing was changed",
+             r->scan->segment->path, (unsigned long long)at, why);
     return E_CORRUPT;
 }
 

@@ -24,7 +24,11 @@
 
 static void must(const struct log *l, const char *what, int rc)
 {
-    if (rc != 0) FATAL(EXIT_DISK, "log in %s: %s failed: %s", l->dir, what, err_text(rc));
+    if (rc != 0)
+        FATAL(EXIT_DISK,
+              "Raft log in %s: %s failed: %s. The node exits and leaves its data as it is; check "
+              "the volume, then start it again",
+              l->dir, what, err_text(rc));
 }
 
 static uint8_t *buffer_of(struct log_flight *f, size_t pages)
@@ -202,7 +206,10 @@ static void prepare_done(struct env_job *job)
     /* What is at hand is written on; after that writes wait for space: nothing of them is lost. */
     if (p->full) {
         if (!p->failed)
-            LOG_CODE(ERR, LOG_DISK_FULL, "log in %s: no space for another segment", l->dir);
+            LOG_CODE(ERR, LOG_DISK_FULL,
+                     "No disk space for another segment of the Raft log in %s. Retrying; free some "
+                     "space or grow the volume",
+                     l->dir);
         env_timer_start(&p->again, PREPARE_AGAIN_NS);
     }
     p->failed = p->full;
@@ -388,6 +395,7 @@ static void writer_done(struct env_job *job)
     }
     log_writer_recycle(l, f->keep_seq);
     if (l->queue.count > 0) env_defer(l->env, &l->defer);
+    if (l->options.on_write != NULL) l->options.on_write(l->options.ctx, true);
     announce(l);
     prepare_ahead(l);
 }
@@ -411,6 +419,7 @@ static void kick(struct log *l)
     }
     plan_batch(l, &p);
     f->busy = true;
+    if (l->options.on_write != NULL) l->options.on_write(l->options.ctx, false);
     env_submit(l->env, l->writer, &f->job);
     if (BUG_ACK_BEFORE_SYNC) announce(l);
 }

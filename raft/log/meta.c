@@ -127,7 +127,9 @@ int meta_load(struct env *env,
     if (rc == 0 && got != SLOTS * LOG_PAGE_BYTES) rc = E_CORRUPT;
     if (rc == 0) rc = choose(owner, pages, out);
     if (rc != 0)
-        LOG_CODE(ERR, LOG_CORRUPT, "%s can't be used: %s; nothing was changed", path, err_text(rc));
+        LOG_CODE(ERR, rc == E_IO || rc == E_DENIED ? LOG_DISK : LOG_CORRUPT,
+                 "Cannot load the Raft term and vote from %s: %s; nothing was changed", path,
+                 err_text(rc));
 out:
     env->ops->file_close(file);
     free(path);

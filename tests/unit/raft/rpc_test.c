@@ -27,6 +27,9 @@ static const struct rpc messages[] = {
     {.type = RPC_READ_ANSWER, .term = 6, .number = 77, .flags = RPC_YES},
     {.type = RPC_READ_ASK, .number = 78},
     {.type = RPC_READ_INDEX, .number = 78, .index = 11},
+    {.type = RPC_STATUS, .number = 5, .index = 9, .commit = 8, .sync_ns = 7, .flags = 1},
+    {.type = RPC_STATUS_ECHO, .number = 5},
+    {.type = RPC_SOURCE_FAILED, .candidate = 3},
 };
 
 static void small_messages_come_back_as_they_went(void **state)
