@@ -17,7 +17,7 @@
 
 #define DAMAGES_MAX                                                                                \
     65536 /* of 32 KiB: 2 GiB; what is beyond is found again when these are mended */
-#define AGAIN_NS (10 * NS_PER_S)       /* a disk that failed to read may do better then */
+#define AGAIN_NS (3 * NS_PER_S)        /* a disk that failed to read may do better then */
 #define EXPORT_BYTES (4 * BLOCK_BYTES) /* of more than one message */
 
 /* ---- the list ---- */
@@ -63,12 +63,13 @@ void damage_note(struct store_stream *ss, const struct leaf_entry *e)
                                         .unread = d->disk_failed};
     map_put_u64(&d->by_number, e->number, index_value(d->count - 1));
     d->found++;
-    LOG_CODE(
-        ERR, LOG_CORRUPT,
-        "block %llu of stream %u, sequences %llu to %llu, is damaged on disk: nothing of it is "
-        "served until it is repaired",
-        (unsigned long long)e->number, ss->id.stream, (unsigned long long)e->first,
-        (unsigned long long)leaf_entry_last(e));
+    LOG_CODE(ERR, d->disk_failed ? LOG_DISK : LOG_STORE_CORRUPT,
+             "Block %llu of stream %u (sequences %llu to %llu) %s. Its messages are not served "
+             "until it is repaired from a peer; on a single node, check the disk and restore a "
+             "backup if this lasts",
+             (unsigned long long)e->number, ss->id.stream, (unsigned long long)e->first,
+             (unsigned long long)leaf_entry_last(e),
+             d->disk_failed ? "cannot be read" : "is damaged on disk");
     if (d->on_found != NULL) d->on_found(d->ctx);
 }
 

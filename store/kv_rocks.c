@@ -16,12 +16,15 @@
 #include "store/base/logger.h"
 #include "store/kv.h"
 #include "store/kv_rocks.h"
+#include "store/rocks_error.h"
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
 #define OPEN_FILES_MAX 4096 /* a table that must be opened again makes a get 26 us instead of 8 */
 
 struct rocks {
     struct kv kv;
+    char *dir;
+    bool fresh; /* The folder held no database, so one may be created. */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family[KV_FAMILIES];
     rocksdb_options_t *options[KV_FAMILIES];
@@ -36,6 +39,9 @@ struct kv_batch {
 };
 
 struct kv_iter {
+    struct rocks *of;
+    char *left; /* The key before the last step, to repeat that step from. */
+    size_t left_bytes_max;
     rocksdb_iterator_t *it;
     rocksdb_readoptions_t *options;
 };
@@ -45,33 +51,31 @@ static struct rocks *self(struct kv *kv)
     return (struct rocks *)(void *)kv;
 }
 
-/* RocksDB's own word for it, of its LOCK file: nothing failed, somebody else has the store open. */
-static bool is_locked(const char *text)
-{
-    return (strstr(text, "lock file") != NULL && strstr(text, "temporarily unavailable") != NULL) ||
-           strstr(text, "lock hold by") != NULL;
-}
-
-static const struct error_row {
-    const char *text;
-    int rc;
-} error_rows[] = {
-    {"Corruption", E_CORRUPT},
-    {"No space left", E_FULL},
-    {"Permission denied", E_DENIED},
-    {"No such file", E_CORRUPT}, /* one that the store knows of is lost */
-};
-
-/* RocksDB's text becomes an error code here; the text goes to the log. */
-static int take_error(char *text, const char *what)
+/* Logs a status of RocksDB, frees it, and returns its error code. */
+static int take_error(const struct rocks *r, char *text, const char *what)
 {
     if (text == NULL) return 0;
-    int rc = E_IO;
-    for (const struct error_row *row = error_rows; row < ARRAY_END(error_rows) && rc == E_IO; row++)
-        if (strstr(text, row->text) != NULL) rc = row->rc;
-    LOG_CODE(ERR, LOG_DISK, "RocksDB %s: %s", what, text);
+    int rc = rocks_error_code(r->dir, text);
+    if (rc == E_CORRUPT) {
+        LOG_CODE(ERR, LOG_STORE_CORRUPT, "The store is corrupt (RocksDB %s): %s", what, text);
+    } else if (rc != E_BUSY) {
+        LOG_CODE(ERR, LOG_DISK,
+                 "RocksDB %s failed: %s. Check the volume and the limits of the process", what,
+                 text);
+    }
     rocksdb_free(text);
     return rc;
+}
+
+/* Returns true, and frees the status, if it reports corruption: that counts only when a second
+ * read finds it, too. */
+static bool must_read_again(const struct rocks *r, char **text)
+{
+    if (*text == NULL || rocks_error_code(r->dir, *text) != E_CORRUPT) return false;
+    rocks_error_uncache(r->dir, *text);
+    rocksdb_free(*text);
+    *text = NULL;
+    return true;
 }
 
 static int rocks_get(struct kv *kv, enum kv_family family, struct text key, struct kv_pin *out)
@@ -80,7 +84,10 @@ static int rocks_get(struct kv *kv, enum kv_family family, struct text key, stru
     char *error = NULL;
     rocksdb_pinnableslice_t *pin =
         rocksdb_get_pinned_cf(r->db, r->get_options, r->family[family], key.at, key.bytes, &error);
-    if (error != NULL) return take_error(error, "get");
+    if (must_read_again(r, &error))
+        pin = rocksdb_get_pinned_cf(r->db, r->get_options, r->family[family], key.at, key.bytes,
+                                    &error);
+    if (error != NULL) return take_error(r, error, "get");
     if (pin == NULL) return E_NOTFOUND;
     out->impl = pin;
     out->value.at = rocksdb_pinnableslice_value(pin, &out->value.bytes);
@@ -138,7 +145,7 @@ static int rocks_write(struct kv *kv, struct kv_batch *b)
     struct rocks *r = self(kv);
     char *error = NULL;
     rocksdb_write(r->db, r->write_options, b->batch, &error);
-    return take_error(error, "write");
+    return take_error(r, error, "write");
 }
 
 static uint64_t figure(struct rocks *r, enum kv_family family, const char *name)
@@ -166,13 +173,14 @@ static int rocks_flush(struct kv *kv, enum kv_family family, bool wait)
     rocksdb_flushoptions_set_wait(options, wait);
     rocksdb_flush_cf(r->db, options, r->family[family], &error);
     rocksdb_flushoptions_destroy(options);
-    return take_error(error, "flush");
+    return take_error(r, error, "flush");
 }
 
 static struct kv_iter *rocks_iter_new(struct kv *kv, enum kv_family family, bool bulk)
 {
     struct rocks *r = self(kv);
     struct kv_iter *it = check_alloc(sizeof *it);
+    it->of = r;
     it->options = rocksdb_readoptions_create();
     if (bulk) {
         rocksdb_readoptions_set_fill_cache(it->options, 0);
@@ -182,19 +190,40 @@ static struct kv_iter *rocks_iter_new(struct kv *kv, enum kv_family family, bool
     return it;
 }
 
+static bool must_move_again(struct kv_iter *it)
+{
+    char *error = NULL;
+    if (rocksdb_iter_valid(it->it)) return false;
+    rocksdb_iter_get_error(it->it, &error);
+    bool again = must_read_again(it->of, &error);
+    rocksdb_free(error);
+    return again;
+}
+
 static void rocks_iter_seek(struct kv_iter *it, struct text key)
 {
     rocksdb_iter_seek(it->it, key.at, key.bytes);
+    if (must_move_again(it)) rocksdb_iter_seek(it->it, key.at, key.bytes);
 }
 
 static void rocks_iter_seek_for_prev(struct kv_iter *it, struct text key)
 {
     rocksdb_iter_seek_for_prev(it->it, key.at, key.bytes);
+    if (must_move_again(it)) rocksdb_iter_seek_for_prev(it->it, key.at, key.bytes);
 }
 
 static void rocks_iter_next(struct kv_iter *it)
 {
+    size_t bytes = 0;
+    const char *key = rocksdb_iter_key(it->it, &bytes);
+    if (bytes >= it->left_bytes_max) {
+        it->left_bytes_max = 2 * (bytes + 1);
+        it->left = check_realloc(it->left, it->left_bytes_max);
+    }
+    memcpy(it->left, key, bytes);
+    it->left[bytes] = 0; /* With this byte it is the smallest key after the current one. */
     rocksdb_iter_next(it->it);
+    if (must_move_again(it)) rocksdb_iter_seek(it->it, it->left, bytes + 1);
 }
 
 static bool rocks_iter_valid(struct kv_iter *it)
@@ -220,7 +249,7 @@ static int rocks_iter_error(struct kv_iter *it)
 {
     char *error = NULL;
     rocksdb_iter_get_error(it->it, &error);
-    return take_error(error, "iterator");
+    return take_error(it->of, error, "iterator");
 }
 
 static void rocks_iter_free(struct kv_iter *it)
@@ -228,6 +257,7 @@ static void rocks_iter_free(struct kv_iter *it)
     if (it == NULL) return;
     rocksdb_iter_destroy(it->it);
     rocksdb_readoptions_destroy(it->options);
+    free(it->left);
     free(it);
 }
 
@@ -237,7 +267,7 @@ static int rocks_delete_files(struct kv *kv, struct text first, struct text last
     char *error = NULL;
     rocksdb_delete_file_in_range_cf(r->db, r->family[KV_DATA], first.at, first.bytes, last.at,
                                     last.bytes, &error);
-    return take_error(error, "delete files");
+    return take_error(r, error, "delete files");
 }
 
 static void
@@ -261,11 +291,11 @@ static int rocks_checkpoint(struct kv *kv, const char *dir)
     struct rocks *r = self(kv);
     char *error = NULL;
     rocksdb_checkpoint_t *checkpoint = rocksdb_checkpoint_object_create(r->db, &error);
-    if (error != NULL) return take_error(error, "checkpoint");
+    if (error != NULL) return take_error(r, error, "checkpoint");
     /* UINT64_MAX: never waits for a flush of its own making; the caller has just flushed. */
     rocksdb_checkpoint_create(checkpoint, dir, UINT64_MAX, &error);
     rocksdb_checkpoint_object_destroy(checkpoint);
-    return take_error(error, "checkpoint");
+    return take_error(r, error, "checkpoint");
 }
 
 static void rocks_figures(struct kv *kv, struct kv_figures *out)
@@ -294,6 +324,7 @@ static void release(struct rocks *r)
     if (r->cache != NULL) rocksdb_cache_destroy(r->cache);
     if (r->write_options != NULL) rocksdb_writeoptions_destroy(r->write_options);
     if (r->get_options != NULL) rocksdb_readoptions_destroy(r->get_options);
+    free(r->dir);
     free(r);
 }
 
@@ -342,7 +373,7 @@ static int open_files_max(void)
 static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool bloom, bool direct)
 {
     rocksdb_options_t *o = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(o, 1);
+    rocksdb_options_set_create_if_missing(o, r->fresh);
     rocksdb_options_set_create_missing_column_families(o, 1);
     rocksdb_options_set_compression(o, rocksdb_lz4_compression); /* the same on all levels: files move */
     rocksdb_options_set_write_buffer_size(o, GIB(1));
@@ -435,19 +466,25 @@ static bool direct_possible(const char *dir)
 
 static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, struct kv **out)
 {
+    bool fresh = false;
+    int rc = rocks_error_check_folder(dir, &fresh);
+    if (rc != 0) return rc;
     struct rocks *r = check_alloc(sizeof *r);
     r->kv.ops = &rocks_ops;
+    r->dir = check_strdup(dir);
+    r->fresh = fresh;
     rocksdb_lru_cache_options_t *cache = rocksdb_lru_cache_options_create();
     rocksdb_lru_cache_options_set_capacity(cache, cache_bytes < MIB(1) ? MIB(1) : cache_bytes);
     rocksdb_lru_cache_options_set_num_shard_bits(cache, 0);
     r->cache = rocksdb_cache_create_lru_opts(cache);
     rocksdb_lru_cache_options_destroy(cache);
-    char *error = open_once(r, dir, !read_only && direct_possible(dir), read_only);
+    bool direct = !read_only && direct_possible(dir);
+    char *error = open_once(r, dir, direct, read_only);
+    if (must_read_again(r, &error)) error = open_once(r, dir, direct, read_only);
     if (error != NULL) {
+        rc = take_error(r, error, "open");
         release(r);
-        if (!is_locked(error)) return take_error(error, "open");
-        rocksdb_free(error);
-        return E_BUSY;
+        return rc;
     }
     r->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(r->write_options, 1);

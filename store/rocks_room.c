@@ -39,11 +39,14 @@ static long with_room(long call, long fd, const void *at, long a, long b)
         long result = syscall(call, fd, at, a, b);
         if (result >= 0 || (errno != ENOSPC && errno != EDQUOT)) return result;
         if (atomic_load(&ending)) {
-            LOG(INF, "the store has no room for its last changes: the next start has the log's");
+            LOG(INF, "Disk full during shutdown; skipping the final flush. The next start replays "
+                     "the changes from the Raft log");
             _exit(EXIT_SUCCESS);
         }
         if (tries % TELL_EVERY == TELL_FIRST)
-            LOG_CODE(ERR, LOG_DISK_FULL, "no disk space is left: the store waits for it");
+            LOG_CODE(ERR, LOG_DISK_FULL,
+                     "The disk is full, and the store's writes wait. Free some space or grow the "
+                     "volume");
         nanosleep(&pause, NULL);
     }
 }

@@ -35,6 +35,7 @@
 #define STALL_NS (100 * NS_PER_MS)    /* 20 times what a turn may take (design 2) */
 #define STALL_LINE_NS (10 * NS_PER_S) /* between two lines about it */
 #define DEFER_ROUNDS_MAX 64
+#define FAILURE_LINE_NS (10 * NS_PER_S) /* Between two lines of one thread about failed calls. */
 #define PATH_BYTES 4096
 
 struct env_uv {
@@ -81,6 +82,7 @@ struct env_worker {
 
 struct env_file {
     int fd;
+    char path[]; /* For log lines. */
 };
 
 static struct env_uv *self(struct env *e)
@@ -247,7 +249,9 @@ static void count_turn(struct env_uv *u)
     if (busy < STALL_NS) return;
     u->stalls++;
     if (u->stall_line_ns != 0 && now_ns - u->stall_line_ns < STALL_LINE_NS) return;
-    LOG_CODE(WRN, LOG_STALL, "The loop was held up for %llu ms, %llu time(s) since the last line",
+    LOG_CODE(WRN, LOG_STALL,
+             "The event loop was held up for %llu ms (%llu stall(s) since the last line), and all "
+             "clients of this node waited. Check for CPU throttling or swapping",
              (unsigned long long)(busy / NS_PER_MS), (unsigned long long)u->stalls);
     u->stall_line_ns = now_ns;
     u->stalls = 0;
@@ -305,7 +309,9 @@ static struct env_worker *uv_worker_new(struct env *e, const char *name)
     snprintf(w->name, sizeof w->name, "%s", name);
     list_push_back(&w->env->workers, &w->node);
     int rc = pthread_create(&w->thread, NULL, worker_main, w);
-    if (rc != 0) FATAL(EXIT_MEMORY, "no thread for %s: %s", name, strerror(rc));
+    if (rc != 0)
+        FATAL(EXIT_MEMORY, "Cannot start the thread '%s': %s. Raise the limits of the process",
+              name, strerror(rc));
     return w;
 }
 
@@ -375,6 +381,33 @@ static void jobs_finished(uv_async_t *handle)
 
 /* ---- files ---- */
 
+/* Logs the errno of a failed call, which the E_ codes are too coarse to carry. Only a full disk and
+ * a lack of permission keep a code of their own: no errno may pass for a verdict on the data. */
+static int failed(const char *call, const char *path, int number)
+{
+    static __thread uint64_t logged_ns;
+    int rc = err_from_errno(number);
+    if (rc == E_FULL) return rc; /* Callers wait for space, and log that. */
+    uint64_t now_ns = mono_now().ns;
+    if (logged_ns == 0 || now_ns - logged_ns > FAILURE_LINE_NS) {
+        logged_ns = now_ns;
+        LOG_CODE(ERR, LOG_DISK, "Cannot %s %s: %s. Check the volume and the limits of the process",
+                 call, path, strerror(number));
+    }
+    return rc == E_DENIED ? rc : E_IO;
+}
+
+/* Like `failed`, but returns E_NOTFOUND if a second, different call confirms that the path is
+ * missing. A missing file may cost a node its store, and network file systems report files as
+ * missing that are not. */
+static int missing_or_failed(const char *call, const char *path, int number)
+{
+    struct stat info;
+    bool missing = number == ENOENT || number == ENOTDIR;
+    if (missing && lstat(path, &info) != 0 && errno == number) return E_NOTFOUND;
+    return failed(call, path, number);
+}
+
 static int uv_file_open(struct env *e, const char *path, int flags, struct env_file **out)
 {
     (void)e;
@@ -388,8 +421,11 @@ static int uv_file_open(struct env *e, const char *path, int flags, struct env_f
         /* A filesystem without it says so only after having created the file. */
         fd = openat(AT_FDCWD, path, mode & ~O_EXCL, 0640);
     }
-    if (fd < 0) return err_from_errno(errno);
-    *out = check_alloc(sizeof **out);
+    if (fd < 0 && errno == EEXIST && (flags & ENV_EXCL)) return E_EXISTS;
+    if (fd < 0) return missing_or_failed("open", path, errno);
+    size_t path_bytes = strlen(path) + 1;
+    *out = check_alloc(sizeof **out + path_bytes);
+    memcpy((*out)->path, path, path_bytes);
     (*out)->fd = fd;
     return 0;
 }
@@ -418,7 +454,7 @@ static int uv_file_read(struct env_file *f, uint64_t offset, void *to, size_t by
         if (n > 0) {
             *got += (size_t)n;
         } else if (errno != EINTR && !drop_direct(f, errno)) {
-            return err_from_errno(errno);
+            return failed("read", f->path, errno);
         }
     }
     return 0;
@@ -435,7 +471,7 @@ static int uv_file_write(struct env_file *f, uint64_t offset, const void *from, 
         } else if (n == 0) {
             return E_IO;
         } else if (errno != EINTR && !drop_direct(f, errno)) {
-            return err_from_errno(errno);
+            return failed("write", f->path, errno);
         }
     }
     return 0;
@@ -445,33 +481,42 @@ static int uv_file_write(struct env_file *f, uint64_t offset, const void *from, 
  * would report success for bytes that are gone. */
 static int uv_file_sync(struct env_file *f)
 {
-    return fdatasync(f->fd) == 0 ? 0 : E_IO;
+    if (fdatasync(f->fd) == 0) return 0;
+    (void)failed("sync", f->path, errno);
+    return E_IO;
 }
 
 static int uv_file_size(struct env_file *f, uint64_t *out)
 {
     struct stat info;
-    if (fstat(f->fd, &info) != 0) return err_from_errno(errno);
+    if (fstat(f->fd, &info) != 0) return failed("get the size of", f->path, errno);
     *out = (uint64_t)info.st_size;
     return 0;
 }
 
 static int uv_file_truncate(struct env_file *f, uint64_t bytes)
 {
-    return ftruncate(f->fd, (off_t)bytes) == 0 ? 0 : err_from_errno(errno);
+    return ftruncate(f->fd, (off_t)bytes) == 0 ? 0 : failed("truncate", f->path, errno);
+}
+
+static int uv_file_allocate(struct env_file *f, uint64_t bytes)
+{
+    int number = posix_fallocate(f->fd, 0, (off_t)bytes);
+    return number == 0 ? 0 : failed("allocate", f->path, number);
 }
 
 static int uv_rename(struct env *e, const char *from, const char *to)
 {
     (void)e;
-    return rename(from, to) == 0 ? 0 : err_from_errno(errno);
+    return rename(from, to) == 0 ? 0 : missing_or_failed("rename", from, errno);
 }
 
 /* A directory too, when it is empty. */
 static int uv_unlink(struct env *e, const char *path)
 {
     (void)e;
-    return remove(path) == 0 ? 0 : err_from_errno(errno);
+    if (remove(path) == 0) return 0;
+    return errno == ENOTEMPTY ? E_EXISTS : missing_or_failed("delete", path, errno);
 }
 
 static int uv_mkdir(struct env *e, const char *path)
@@ -500,8 +545,9 @@ static int uv_dir_sync(struct env *e, const char *path)
 {
     (void)e;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return err_from_errno(errno);
+    if (fd < 0) return missing_or_failed("open", path, errno);
     int rc = fsync(fd) == 0 ? 0 : E_IO;
+    if (rc != 0) (void)failed("sync", path, errno);
     close(fd);
     return rc;
 }
@@ -511,13 +557,14 @@ uv_dir_list(struct env *e, const char *path, void (*entry)(void *ctx, const char
 {
     (void)e;
     DIR *d = opendir(path);
-    if (d == NULL) return err_from_errno(errno);
+    if (d == NULL && errno == ENOTDIR) return E_INVAL; /* Callers tell files from folders by it. */
+    if (d == NULL) return missing_or_failed("list", path, errno);
     errno = 0;
     for (struct dirent *found; (found = readdir(d)) != NULL; errno = 0) {
         if (strcmp(found->d_name, ".") == 0 || strcmp(found->d_name, "..") == 0) continue;
         entry(ctx, found->d_name);
     }
-    int rc = err_from_errno(errno);
+    int rc = errno == 0 ? 0 : failed("list", path, errno);
     closedir(d);
     return rc;
 }
@@ -553,6 +600,7 @@ static const struct env_ops env_uv_ops = {
     .file_sync = uv_file_sync,
     .file_size = uv_file_size,
     .file_truncate = uv_file_truncate,
+    .file_allocate = uv_file_allocate,
     .rename = uv_rename,
     .unlink = uv_unlink,
     .mkdir = uv_mkdir,
@@ -569,7 +617,9 @@ struct env *env_uv_new(void)
     list_init(&u->timers_free);
     list_init(&u->workers);
     int rc = uv_loop_init(&u->loop);
-    if (rc != 0) FATAL(EXIT_USAGE, "no event loop: %s", uv_strerror(rc));
+    if (rc != 0)
+        FATAL(EXIT_USAGE, "Cannot create the event loop: %s. Raise the limits of the process",
+              uv_strerror(rc));
     uv_loop_configure(&u->loop, UV_METRICS_IDLE_TIME);
     uv_prepare_init(&u->loop, &u->prepare);
     uv_check_init(&u->loop, &u->check);

@@ -245,7 +245,7 @@ static void a_turn_that_takes_too_long_is_counted_and_told(void **state)
     const struct stats_histogram *h = env_uv_turns(env);
     assert_true(h->max >= 110 * NS_PER_MS);
     assert_true(h->count - stats_at_most(h, 105 * NS_PER_MS) < h->count);
-    assert_non_null(strstr(stall_line, "The loop was held up for "));
+    assert_non_null(strstr(stall_line, "The event loop was held up for "));
     assert_non_null(strstr(stall_line, "(LOOP-STALL)"));
 }
 
