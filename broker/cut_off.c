@@ -18,9 +18,8 @@ static bool majority_in_reach(const struct cut_off *c)
     size_t count = group_members(c->group, members, ARRAY_COUNT(members)), voters = 0, there = 0;
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) continue;
-        const struct cluster_peer *p = cluster_peer(c->cluster, members[i].id);
         voters++;
-        there += p == NULL ? members[i].id == c->self : p->up;
+        there += !members[i].away;
     }
     return voters == 0 || there * 2 > voters; /* 0: no cluster has formed yet */
 }
@@ -28,9 +27,11 @@ static bool majority_in_reach(const struct cut_off *c)
 static void send_away(struct cut_off *c)
 {
     c->sent = c->listener->refuse = true;
-    LOG(WRN, "%s: %llu clients are sent to the others",
-        c->apart ? "The disk here is full or hangs" : "No majority of the nodes is in reach",
-        (unsigned long long)c->listener->conn_count);
+    LOG_CODE(WRN, LOG_CLIENTS_MOVED,
+             "%s. Disconnecting %llu clients so that they reconnect to another node",
+             c->apart ? "This node's disk is full or hangs"
+                      : "No majority of the nodes is in reach",
+             (unsigned long long)c->listener->conn_count);
     LIST_FOREACH_SAFE (at, next, &c->listener->conns) {
         struct conn *client = CONTAINER_OF(at, struct conn, in_listener);
         if (client->state < CONN_ENDING) conn_end(client, PROTO_NONE, CLOSE_SHUTDOWN);
@@ -42,6 +43,10 @@ static void cut_off_step(struct env_timer *t)
     struct cut_off *c = CONTAINER_OF(t, struct cut_off, timer);
     uint64_t now = env_mono(c->env).ns;
     bool reach = majority_in_reach(c);
+    /* Links cannot be rebuilt during a stall of this process, so the wait starts again after one.
+     */
+    if (!c->sent && now - c->stepped.ns > CUT_OFF_NS) c->since.ns = 0;
+    c->stepped.ns = now;
     if (reach && !c->apart && !c->behind) {
         c->since.ns = 0;
         c->sent = c->listener->refuse = false;
@@ -70,7 +75,9 @@ void cut_off_stop(struct cut_off *c)
 
 void cut_off_behind(struct cut_off *c, bool behind)
 {
-    if (behind) LOG(WRN, "This node lacks much of what the others have: clients are sent to them");
+    if (behind)
+        LOG_CODE(WRN, LOG_CLIENTS_MOVED,
+                 "This node is far behind the others. It refuses clients until it has caught up");
     if (behind) c->sent = c->listener->refuse = true;
     c->behind = behind;
 }

@@ -1,8 +1,8 @@
-/* cut_off.h - a node that can't reach a majority of the nodes any more, or whose disk alone is full or
- * hangs, sends its clients away: libraries stay where they are as long as the connection does, and
- * wait for answers that can't come, while the others may well serve. It lets nobody in as long as they
- * do; where that isn't known, for a minute: who found nobody else until then may stay. So does one
- * that starts and lacks much. Source: ocis reference, section 7, point 40. Thread: loop. */
+/* cut_off.h - a node that can't reach a majority of the nodes any more, or whose disk alone is full
+ * or hangs, sends its clients away: libraries stay where they are as long as the connection does,
+ * and wait for answers that can't come, while the others may well serve. It lets nobody in as long
+ * as they do; where that isn't known, for a minute: who found nobody else until then may stay. So
+ * does one that starts and lacks much. Thread: loop. */
 #pragma once
 
 #include "broker/client/listener.h"
@@ -19,6 +19,7 @@ struct cut_off {
     bool apart;        /* the disk here keeps it from serving, theirs don't; set by whoever knows */
     bool behind;       /* it lacks much of what they have */
     struct mono since; /* 0: all is well */
+    struct mono stepped; /* Time of the last check. */
     bool sent;
 };
 

@@ -31,6 +31,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/cluster_codes.h"
 #include "cluster/cluster_impl.h"
 #include "cluster/peer.h"
 #include "cluster/routes.h"
@@ -165,8 +166,8 @@ static void judge(struct bootstrap *b, struct cluster_peer *p, bool apart)
     cluster_turn(b->cluster);
     if (apart)
         LOG_CODE(ERR, LOG_MEMBER,
-                 "%s is connected, but no member here: it has data of another cluster, since each "
-                 "ran alone once. It joins when its store folder is emptied",
+                 "Node %s is connected, but no member here: it has data of another cluster, or "
+                 "from running alone. To add it, stop it and empty its store folder",
                  p->name);
     if (apart && raft->down != NULL) raft->down(raft, p, false);
     if (!apart && raft->up != NULL) raft->up(raft, p);
@@ -256,7 +257,7 @@ static void agree(struct bootstrap *b, const struct view *v)
         ids[i] = b->agreed.members[i].id;
         names[i] = b->agreed.members[i].name;
     }
-    LOG(INF, "Cluster formed: %zu nodes, first is %s", v->count, names[0]);
+    LOG(INF, "Cluster formed with %zu nodes; %s proposed it", v->count, names[0]);
     b->o.agreed(b->o.ctx, ids, names, v->count);
 }
 
@@ -296,9 +297,9 @@ static void start_again(struct bootstrap *b)
 {
     if (b->again || b->o.again == NULL) return;
     b->again = true;
-    LOG(ERR,
-        "All members of the cluster are here, and all are empty: what it held is gone. This node "
-        "starts again, to form a new one with them");
+    LOG_CODE(ERR, LOG_DATA_LOST,
+             "Every member of the cluster has come back with an empty store, so its data is lost. "
+             "This node restarts to form a new cluster with them; restore a backup");
     b->o.again(b->o.ctx);
 }
 
@@ -363,8 +364,7 @@ static void join(struct bootstrap *b, const struct cluster_peer *from, const str
     if (theirs->count <= LIMIT_VOTERS) b->home = *theirs;
     if (!view_has(&b->home, from->id)) view_add(&b->home, from->id, from->name);
     LOG(INF,
-        "This node's store is empty, but %s has data: no cluster is formed here, this node waits "
-        "to be added to theirs",
+        "This node has no usable store, and node %s has data: waiting to be added to its cluster",
         from->name);
     if (first && b->o.joining != NULL) b->o.joining(b->o.ctx, from);
 }
@@ -483,16 +483,16 @@ static void say_alone(size_t lost, size_t voters, bool member, char *out, size_t
 {
     if (member)
         snprintf(out, bytes,
-                 "%zu of %zu voters came back without their data, so no majority has it. Bring "
-                 "their disks back. If they are lost: stop this node, let `gannet salvage --store "
-                 "DIR --yes-i-lost-a-majority` make it go on alone, and start it: the others join. "
-                 "Where several nodes say this, take the one whose log ends latest",
+                 "%zu of %zu voters came back without their data, so there is no majority. Bring "
+                 "their disks back. If those are lost: stop this node, run `gannet salvage --store "
+                 "DIR --yes-i-lost-a-majority` and start it; the others then join it. If several "
+                 "nodes log this, choose the one whose log ends latest",
                  lost, voters);
     else
         snprintf(out, bytes,
-                 "the others lost their data while they gave it to this node, which has a part at "
-                 "most. Bring their disks back. If they are lost: empty this node's store folder, "
-                 "too, to begin again, and restore a backup");
+                 "the other nodes lost their data before this node had received all of it. Bring "
+                 "their disks back. If those are lost, empty this node's store folder too, and "
+                 "restore a backup");
 }
 
 /* This node has data, but what most voters promised is forgotten: there can't be a leader. It may
@@ -543,8 +543,8 @@ static void say_waits(struct bootstrap *b, char *out, size_t bytes)
     const char *other = v.count > LIMIT_VOTERS ? NULL : view_hindrance(b, &v, view_digest(&v));
     if (has != NULL)
         snprintf(out, bytes,
-                 "this node is empty: the leader of those who have data adds it. If they have "
-                 "none, bring the other members back, and see the log of %.200s",
+                 "this node has no data and waits for a leader to add it. If there is no leader, "
+                 "start the other members, and see the log of %.200s",
                  has);
     else if (away != NULL)
         snprintf(out, bytes,
@@ -553,7 +553,10 @@ static void say_waits(struct bootstrap *b, char *out, size_t bytes)
                  "them",
                  away);
     else if (v.count > LIMIT_VOTERS)
-        snprintf(out, bytes, "%zu nodes are here, at most %d can vote", v.count, LIMIT_VOTERS);
+        snprintf(out, bytes,
+                 "%zu empty nodes are connected, but at most %d can form a cluster; start the "
+                 "others later",
+                 v.count, LIMIT_VOTERS);
     else if (missing != NULL)
         snprintf(out, bytes, "route %.200s:%d isn't up; the first start needs all nodes",
                  missing->host, missing->port);
@@ -563,11 +566,15 @@ static void say_waits(struct bootstrap *b, char *out, size_t bytes)
                  "back, or empty this node's store folder to begin again");
     else if (aside != NULL)
         snprintf(out, bytes,
-                 "nobody has data but what %.200s set aside as damaged, in jetstream/damaged-*: "
-                 "copy that to a safe place, and empty its store folder to begin again",
+                 "no connected node has a usable store, and that of %.200s is corrupt. Start the "
+                 "missing nodes, or run `gannet salvage` on the best store. To start afresh, save "
+                 "its store folder and empty it",
                  aside);
     else if (other != NULL)
-        snprintf(out, bytes, "%.200s doesn't see the same empty nodes", other);
+        snprintf(out, bytes,
+                 "node %.200s sees another set of empty nodes; check that all nodes have the same "
+                 "routes",
+                 other);
 }
 
 bool cluster_hindrance(struct cluster *c, node_id leader, char *out, size_t bytes)
@@ -583,7 +590,8 @@ bool cluster_hindrance(struct cluster *c, node_id leader, char *out, size_t byte
 void cluster_log_hindrance(struct cluster *c, node_id leader)
 {
     char why[CLUSTER_HINDRANCE_BYTES];
-    if (cluster_hindrance(c, leader, why, sizeof why)) LOG(ERR, "JetStream waits: %s", why);
+    if (cluster_hindrance(c, leader, why, sizeof why))
+        LOG_CODE(ERR, LOG_NO_QUORUM, "JetStream waits: %s", why);
 }
 
 static void bootstrap_tick(struct env_timer *t)

@@ -13,6 +13,7 @@
 #include "cluster/cluster_impl.h"
 #include "cluster/gossip.h"
 #include "cluster/greeter.h"
+#include "cluster/known_nodes.h"
 #include "cluster/peer.h"
 #include "cluster/routes.h"
 #include "store/base/err.h"
@@ -33,7 +34,8 @@ static void cluster_free(struct cluster *c)
                                  c->o.client_urls};
     for (size_t i = 0; i < ARRAY_COUNT(texts); i++)
         free((void *)(uintptr_t)texts[i]);
-    free(c->routes);
+    known_nodes_free(c->known_nodes);
+    routes_free(c);
     free(c);
 }
 
@@ -155,13 +157,28 @@ const struct link_ops cluster_link_ops = {
     .freed = cluster_freed,
 };
 
-/* A loop that was held up has heard nobody: that is no silence of theirs. */
+bool cluster_just_stalled(const struct cluster *c)
+{
+    uint64_t now = env_mono(c->o.env).ns;
+    if (now - c->swept.ns > LINK_PING_NS) return true;
+    return c->stall_ended.ns != 0 && now - c->stall_ended.ns < LINK_PING_NS;
+}
+
+/* A process that stalled has read nothing meanwhile, so all deadlines of its links start again. */
 static void sweep_forgive(struct cluster *c, struct mono now)
 {
-    bool late = now.ns - c->swept.ns > LINK_PING_NS;
+    bool stalled = now.ns - c->swept.ns > LINK_PING_NS;
     c->swept = now;
+    if (!stalled) return;
+    c->stall_ended = now;
     LIST_FOREACH (n, &c->links) {
-        if (late) CONTAINER_OF(n, struct link, node)->heard = now;
+        struct link *l = CONTAINER_OF(n, struct link, node);
+        l->heard = now;
+        if (l->state == LINK_GREETING) l->opened = now;
+    }
+    LIST_FOREACH (n, &c->peers) {
+        struct peer *p = CONTAINER_OF(n, struct peer, node);
+        if (!p->pub.up) p->since = now;
     }
 }
 
@@ -210,6 +227,9 @@ void cluster_log_refusal(struct cluster *c,
                          const char *what)
 {
     struct mono now = env_mono(c->o.env);
+    /* Peers give up connections that waited during a stall of this process. */
+    bool gave_up = reason == REASON_NONE || reason == REASON_SILENT || reason == REASON_MALFORMED;
+    if (gave_up && cluster_just_stalled(c)) return;
     bool first = c->refused[reason].ns == 0;
     if (!first && now.ns - c->refused[reason].ns < CLUSTER_LOG_NS) {
         c->swallowed[reason]++;
@@ -217,10 +237,13 @@ void cluster_log_refusal(struct cluster *c,
     }
     char more[48] = "";
     if (c->swallowed[reason] > 0)
-        snprintf(more, sizeof more, " (and %u times more)", c->swallowed[reason]);
+        snprintf(more, sizeof more, " (%u more since the last line)", c->swallowed[reason]);
     bool told = reason == REASON_MALFORMED || reason == REASON_TLS; /* by what */
     const char *why = told ? "" : handshake_reason_text(reason);
-    LOG_CODE(ERR, LOG_PEER, "Cluster: %s %s%s%s%s", who, what, why[0] == 0 ? "" : ": ", why, more);
+    LOG_CODE(ERR, LOG_PEER,
+             "Cluster connection failed: %s %s%s%s%s. Check that address and the cluster settings "
+             "of both nodes",
+             who, what, why[0] == 0 ? "" : ": ", why, more);
     c->refused[reason] = now;
     c->swallowed[reason] = 0;
 }
@@ -250,6 +273,7 @@ static void cluster_copy_options(struct cluster *c, const struct cluster_options
     c->o.password = check_strdup(o->password == NULL ? "" : o->password);
     c->o.client_urls = check_strdup(o->client_urls == NULL ? "" : o->client_urls);
     c->o.routes = NULL;
+    c->o.known_nodes_dir = NULL;
     c->o.advertise = NULL;
 }
 
@@ -272,6 +296,7 @@ int cluster_open(const struct cluster_options *o, struct cluster **out)
     list_init(&c->links);
     list_init(&c->peers);
     list_init(&c->dials);
+    list_init(&c->routes);
     list_init(&c->watchers);
     c->turn.cb = cluster_turn_end;
     c->port = o->port;
@@ -293,7 +318,8 @@ int cluster_open(const struct cluster_options *o, struct cluster **out)
     env_timer_start(&c->sweep, CLUSTER_SWEEP_NS);
     c->swept = env_mono(o->env);
     gossip_listen(c, o->host, o->advertise);
-    routes_open(c, o->routes, o->route_count);
+    routes_set(c, o->routes, o->route_count);
+    if (o->known_nodes_dir != NULL) c->known_nodes = known_nodes_new(c, o->known_nodes_dir);
     *out = c;
     return 0;
 }
@@ -322,16 +348,29 @@ int cluster_port(const struct cluster *c)
     return c->port;
 }
 
+void cluster_set_routes(struct cluster *c, const struct cluster_route *routes, size_t count)
+{
+    if (c->closing) return;
+    routes_set(c, routes, count);
+    if (c->raft_sweep != NULL) c->raft_sweep(c); /* The next reload may follow at once. */
+}
+
+void cluster_send_client_urls(struct peer *p)
+{
+    struct writer w;
+    writer_init(&w, 64);
+    writer_text16(&w, text_of(p->cluster->o.client_urls));
+    struct slice body = writer_take(&w);
+    peer_send(p, CLUSTER_CONTROL, FRAME_INFO, &body, 1);
+}
+
 void cluster_set_client_urls(struct cluster *c, const char *client_urls)
 {
     free((void *)(uintptr_t)c->o.client_urls);
     c->o.client_urls = check_strdup(client_urls);
+    c->urls_changed = true;
     LIST_FOREACH (n, &c->peers) {
-        struct writer w;
-        writer_init(&w, 64);
-        writer_text16(&w, text_of(client_urls));
-        struct slice body = writer_take(&w);
-        peer_send(CONTAINER_OF(n, struct peer, node), CLUSTER_CONTROL, FRAME_INFO, &body, 1);
+        cluster_send_client_urls(CONTAINER_OF(n, struct peer, node));
     }
 }
 

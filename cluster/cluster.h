@@ -18,7 +18,7 @@ struct route_gate;
 
 /* What travels between nodes; the body's format belongs to who registered the type. */
 enum frame_type {
-    FRAME_HELLO,     /* cluster/handshake.c */
+    FRAME_HELLO, /* cluster/handshake.c */
     FRAME_PING,
     FRAME_BOOTSTRAP, /* cluster/bootstrap.c */
     FRAME_RAFT,      /* raft/rpc.h */
@@ -32,6 +32,7 @@ enum frame_type {
     FRAME_DISK,      /* cluster/recovery/disk_watch.c: a node's disk is full */
     FRAME_DIGEST,    /* cmd/node/digest_watch.c: a node's state at an entry */
     FRAME_REPORT,    /* broker/monitor/reports.c: a node's figures for monitoring */
+    FRAME_INVITE,    /* cluster/known_nodes.h: a removed node may rejoin */
     FRAME_TYPES
 };
 enum cluster_lane { CLUSTER_CONTROL, CLUSTER_STREAM, CLUSTER_DATA }; /* as transport_lane */
@@ -63,6 +64,8 @@ struct cluster_options {
     const char *advertise; /* host:port that others are told to dial; NULL: where we listen */
     const struct cluster_route *routes;
     size_t route_count;
+    const char
+        *known_nodes_dir; /* The folder of the file of known nodes (known_nodes.h); NULL: none. */
     const char *user, *password; /* NULL: none */
     struct tls_conf *tls;        /* of all links; it dials, too. NULL: plain */
     struct route_gate *gate; /* Checks peers' credentials in place of user and password; or NULL. */
@@ -88,6 +91,8 @@ int cluster_port(const struct cluster *c); /* the real one */
 /* Returns true if the cluster port asks for neither a password nor a certificate, and is not bound
  * to a loopback address. */
 bool cluster_port_exposed(const struct cluster *c);
+/* Replaces the configured routes, after a reload. The array is copied. */
+void cluster_set_routes(struct cluster *c, const struct cluster_route *routes, size_t count);
 /* Tells all peers, now and to come. */
 void cluster_set_client_urls(struct cluster *c, const char *client_urls);
 

@@ -9,14 +9,14 @@
 #define CLUSTER_GREETING_MAX 256 /* accepted links that haven't said who they are */
 
 struct bootstrap;
+struct known_nodes;
 struct relay_message;
 struct interest;
 struct cluster {
     struct cluster_options o; /* texts are this struct's own */
     struct list links, peers, dials, watchers;
-    struct route *routes;
-    size_t route_count; /* configured; learned ones follow in the same array (routes.c) */
-    size_t route_total;
+    struct list routes;    /* Configured, learned and retired ones (routes.h). */
+    struct known_nodes *known_nodes; /* NULL on a node without a store. */
     char listen[300]; /* told in greetings */
     struct sock_listener *listener;
     int port;
@@ -39,9 +39,11 @@ struct cluster {
     struct env_defer turn;     /* flushes, drops, resumes; the last one frees */
     struct env_timer sweep;
     struct mono swept;
+    struct mono stall_ended; /* End of the last stall of this process that could break links. */
     struct mono refused[HELLO_REASONS]; /* a line was logged */
     unsigned swallowed[HELLO_REASONS];  /* since then */
     bool closing;
+    bool urls_changed; /* A greeting in flight may carry outdated client URLs. */
     void (*closed)(void *ctx);
     void *closed_ctx;
 };
@@ -57,5 +59,8 @@ void cluster_log_refusal(struct cluster *c,
                          const char *who,
                          enum hello_reason reason,
                          const char *what);
+/* Returns true if this process has just stalled for so long that its peers may have given it up. */
+bool cluster_just_stalled(const struct cluster *c);
+void cluster_send_client_urls(struct peer *p);
 void cluster_notify(struct peer *p, bool up, bool dead);
 void bootstrap_free(struct bootstrap *b);

@@ -135,6 +135,7 @@ static void peer_up(struct peer *p)
     LOG(INF, "Cluster link to %s (%s) is up", p->pub.name, p->links[HELLO_CONTROL]->remote);
     cluster_turn(p->cluster);
     gossip_up(p);
+    if (p->cluster->urls_changed) cluster_send_client_urls(p);
     cluster_notify(p, true, false);
 }
 
@@ -157,6 +158,28 @@ void peer_link_open(struct peer *p, struct link *l)
     if (route != NULL) routes_dial_data(route, p);
 }
 
+static void log_down(const struct peer *p, enum hello_reason reason, bool dead)
+{
+    const char *name = p->pub.name;
+    if (reason == REASON_STOPPING) {
+        LOG(INF, "Cluster link to %s is down: that node is shutting down", name);
+    } else if ((reason == REASON_REPLACED || reason == REASON_RELOADED) && !dead) {
+        LOG(INF, "Cluster link to %s is down: a new connection replaces it", name);
+    } else if (cluster_just_stalled(p->cluster)) {
+        LOG_CODE(WRN, LOG_STALL,
+                 "Cluster link to %s closed while this process was stalled. Reconnecting; check "
+                 "this node for CPU throttling, swapping or a paused VM",
+                 name);
+    } else {
+        const char *why =
+            reason == REASON_NONE ? "the connection broke" : handshake_reason_text(reason);
+        LOG_CODE(WRN, LOG_PEER_LOST,
+                 "Cluster link to %s is down: %s. Reconnecting; if this was no restart, check that "
+                 "node and the network",
+                 name, dead ? "that node closed the connection" : why);
+    }
+}
+
 void peer_drop(struct peer *p, enum hello_reason reason, bool dead)
 {
     bool was_up = p->pub.up;
@@ -172,8 +195,7 @@ void peer_drop(struct peer *p, enum hello_reason reason, bool dead)
     if (was_up) {
         p->gone = env_mono(p->cluster->o.env);
         p->dead_told = dead;
-        LOG(INF, "Cluster link to %s is down: %s", p->pub.name,
-            dead ? "it is gone" : handshake_reason_text(reason));
+        log_down(p, reason, dead);
         cluster_notify(p, false, dead);
     }
     if (linked) routes_kick(p);

@@ -4,7 +4,7 @@
 #include "cluster/cluster.h"
 
 #include "cluster/cluster_impl.h"
-#include "cluster/routes.h"
+#include "cluster/known_nodes.h"
 #include "raft/group.h"
 #include "store/base/limits.h"
 
@@ -61,20 +61,9 @@ static void transport_down(struct cluster_watcher *w, struct cluster_peer *p, bo
     group_peer_down(CONTAINER_OF(w, struct cluster, raft_watcher)->group, p->id, dead);
 }
 
-/* Who is a member, and in no route of ours any more? */
 static void transport_sweep(struct cluster *c)
 {
-    struct group_member members[LIMIT_VOTERS * 2];
-    const char *names[ARRAY_COUNT(members)];
-    node_id ids[ARRAY_COUNT(members)];
-    size_t all = group_members(c->group, members, ARRAY_COUNT(members)), count = 0;
-    for (size_t i = 0; i < all; i++) {
-        if (members[i].id == c->o.id) continue;
-        names[count] = members[i].name;
-        ids[count++] = members[i].id;
-    }
-    size_t at = routes_absent(c, names, count);
-    group_absent(c->group, at == SIZE_MAX ? 0 : ids[at]);
+    if (c->known_nodes != NULL) known_nodes_update(c->known_nodes, c->group);
 }
 
 void peer_transport_bind(struct cluster *c, struct group *g)

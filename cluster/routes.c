@@ -67,10 +67,27 @@ static void orphan(struct sock *s)
     s->ops->close(s);
 }
 
+/* Returns the route after `r`, or the first one if r is NULL; NULL at the end. */
+static struct route *route_next(const struct cluster *c, const struct route *r)
+{
+    struct list_node *n = r == NULL ? c->routes.head.next : r->node.next;
+    return n == &c->routes.head ? NULL : CONTAINER_OF(n, struct route, node);
+}
+
+static struct route *configured_next(const struct cluster *c, const struct route *after)
+{
+    struct route *r = route_next(c, after);
+    while (r != NULL && r->kind != ROUTE_CONFIGURED) {
+        r = route_next(c, r);
+    }
+    return r;
+}
+
 static bool route_rests(const struct route *r)
 {
     bool linked = r->peer != NULL && r->peer->links[HELLO_CONTROL] != NULL;
-    return r->self || r->dialing || r->link != NULL || linked || r->cluster->closing;
+    if (r->kind == ROUTE_RETIRED || r->cluster->closing) return true;
+    return r->self || r->dialing || r->link != NULL || linked;
 }
 
 static void route_wait(struct route *r)
@@ -166,58 +183,82 @@ static void route_dial(struct route *r, struct peer *data)
     c->o.net->ops->dial(c->o.net, host, r->port, name_ns, route_dialed, d);
 }
 
-void routes_open(struct cluster *c, const struct cluster_route *routes, size_t count)
+static struct route *route_new(struct cluster *c, enum route_kind kind)
 {
-    c->routes = check_alloc((count + PEER_COUNT_MAX) * sizeof *c->routes);
-    c->route_count = c->route_total = count;
+    struct route *r = check_alloc(sizeof *r);
+    r->cluster = c;
+    r->kind = kind;
+    env_timer_init(c->o.env, &r->timer, route_due);
+    list_push_back(&c->routes, &r->node);
+    return r;
+}
+
+static void route_configure(struct cluster *c, const struct cluster_route *to)
+{
+    struct route *r = route_next(c, NULL);
+    while (r != NULL && (r->port != to->port || strcmp(r->host, to->host) != 0)) {
+        r = route_next(c, r);
+    }
+    if (r == NULL) r = route_new(c, ROUTE_CONFIGURED);
+    r->kind = ROUTE_CONFIGURED;
+    r->name[0] = 0;
+    r->port = to->port;
+    r->attempts = 0;
+    snprintf(r->host, sizeof r->host, "%s", to->host);
+    env_timer_start(&r->timer, 0);
+}
+
+void routes_set(struct cluster *c, const struct cluster_route *routes, size_t count)
+{
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
+        r->kind = ROUTE_RETIRED;
+    }
     for (size_t i = 0; i < count; i++) {
-        struct route *r = &c->routes[i];
-        r->cluster = c;
-        r->port = routes[i].port;
-        snprintf(r->host, sizeof r->host, "%s", routes[i].host);
-        env_timer_init(c->o.env, &r->timer, route_due);
-        env_timer_start(&r->timer, 0);
+        route_configure(c, &routes[i]);
+    }
+}
+
+void routes_free(struct cluster *c)
+{
+    for (struct list_node *n; (n = list_pop_front(&c->routes)) != NULL;) {
+        free(CONTAINER_OF(n, struct route, node));
     }
 }
 
 static struct route *route_of_name(struct cluster *c, const char *name)
 {
-    for (size_t i = c->route_count; i < c->route_total; i++) {
-        if (strcmp(c->routes[i].name, name) == 0) return &c->routes[i];
+    for (struct route *r = route_next(c, NULL); r != NULL; r = route_next(c, r)) {
+        if (strcmp(r->name, name) == 0) return r;
     }
     return NULL;
 }
 
-static bool route_configured(const struct cluster *c, const char *host, int port)
+bool routes_configured(const struct cluster *c, const char *host, int port)
 {
-    for (size_t i = 0; i < c->route_count; i++) {
-        if (c->routes[i].port == port && strcmp(c->routes[i].host, host) == 0) return true;
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
+        if (r->port == port && strcmp(r->host, host) == 0) return true;
     }
     return false;
 }
 
-/* Room for another one; when there is none, that of the one that failed most often. */
+/* Returns a new learned route or, if there are too many, the one that failed most often. */
 static struct route *route_learned(struct cluster *c)
 {
     struct route *worst = NULL;
-    if (c->route_total < c->route_count + PEER_COUNT_MAX) {
-        struct route *r = &c->routes[c->route_total++];
-        r->cluster = c;
-        env_timer_init(c->o.env, &r->timer, route_due);
-        return r;
-    }
-    for (size_t i = c->route_count; i < c->route_total; i++) {
-        struct route *r = &c->routes[i];
+    size_t count = 0;
+    for (struct route *r = route_next(c, NULL); r != NULL; r = route_next(c, r)) {
+        if (r->kind != ROUTE_LEARNED) continue;
+        count++;
         if (!route_rests(r) && (worst == NULL || r->attempts > worst->attempts)) worst = r;
     }
-    return worst;
+    return count < PEER_COUNT_MAX ? route_new(c, ROUTE_LEARNED) : worst;
 }
 
 void routes_learn(struct cluster *c, const char *name, const char *host, int port)
 {
     const struct peer *p = peer_by_name(c, text_of(name));
     bool linked = p != NULL && p->links[HELLO_CONTROL] != NULL;
-    if (linked || route_configured(c, host, port)) return;
+    if (linked || routes_configured(c, host, port)) return;
     struct route *r = route_of_name(c, name);
     if (r == NULL) {
         r = route_learned(c);
@@ -238,8 +279,9 @@ void routes_learn(struct cluster *c, const char *name, const char *host, int por
 
 void routes_close(struct cluster *c)
 {
-    for (size_t i = 0; i < c->route_total; i++)
-        env_timer_stop(&c->routes[i].timer);
+    for (struct route *r = route_next(c, NULL); r != NULL; r = route_next(c, r)) {
+        env_timer_stop(&r->timer);
+    }
 }
 
 void routes_orphan(struct cluster *c)
@@ -263,8 +305,8 @@ void routes_self(struct route *r)
 
 void routes_forget(const struct peer *p)
 {
-    for (size_t i = 0; i < p->cluster->route_total; i++) {
-        struct route *r = &p->cluster->routes[i];
+    const struct cluster *c = p->cluster;
+    for (struct route *r = route_next(c, NULL); r != NULL; r = route_next(c, r)) {
         if (r->peer == p) r->peer = NULL;
     }
 }
@@ -283,8 +325,7 @@ void routes_failed(struct route *r, enum hello_reason reason)
 void routes_kick(struct peer *p)
 {
     struct cluster *c = p->cluster;
-    for (size_t i = 0; i < c->route_total; i++) {
-        struct route *r = &c->routes[i];
+    for (struct route *r = route_next(c, NULL); r != NULL; r = route_next(c, r)) {
         if (r->peer != p || route_rests(r)) continue;
         r->attempts = 0;
         env_timer_start(&r->timer, peer_arbiter(p) ? 0 : ROUTES_POLITE_NS);
@@ -298,11 +339,10 @@ void routes_dial_data(struct route *r, struct peer *p)
 }
 
 /* Two routes may lead to one peer (a name and an address). */
-static bool route_repeats(const struct cluster *c, size_t index)
+static bool route_repeats(const struct cluster *c, const struct route *later)
 {
-    for (size_t i = 0; i < index; i++) {
-        const struct route *r = &c->routes[i];
-        if (!r->self && r->peer != NULL && r->peer == c->routes[index].peer) return true;
+    for (struct route *r = configured_next(c, NULL); r != later; r = configured_next(c, r)) {
+        if (!r->self && r->peer != NULL && r->peer == later->peer) return true;
     }
     return false;
 }
@@ -310,9 +350,9 @@ static bool route_repeats(const struct cluster *c, size_t index)
 const char *routes_tls_host(const struct route *r)
 {
     const struct cluster *c = r->cluster;
-    bool learned = r->name[0] != 0 && host_is_address(r->host);
-    for (size_t i = 0; learned && i < c->route_count; i++) {
-        if (!host_is_address(c->routes[i].host)) return c->routes[i].host;
+    if (r->kind != ROUTE_LEARNED || !host_is_address(r->host)) return r->host;
+    for (struct route *o = configured_next(c, NULL); o != NULL; o = configured_next(c, o)) {
+        if (!host_is_address(o->host)) return o->host;
     }
     return r->host;
 }
@@ -320,40 +360,31 @@ const char *routes_tls_host(const struct route *r)
 size_t routes_expected(const struct cluster *c)
 {
     size_t count = 0;
-    for (size_t i = 0; i < c->route_count; i++) {
-        if (!c->routes[i].self && !route_repeats(c, i)) count++;
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
+        if (!r->self && !route_repeats(c, r)) count++;
     }
     return count;
 }
 
-static bool route_leads_to(const struct cluster *c, const char *name)
+const struct route *routes_naming(const struct cluster *c, const char *name)
 {
-    for (size_t i = 0; i < c->route_count; i++) {
-        const struct peer *p = c->routes[i].peer;
-        if (p != NULL && strcmp(p->pub.name, name) == 0) return true;
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
+        if (r->peer != NULL && strcmp(r->peer->pub.name, name) == 0) return r;
     }
-    return false;
+    return NULL;
 }
 
-size_t routes_absent(const struct cluster *c, const char *const *names, size_t count)
+bool routes_identified(const struct cluster *c)
 {
-    size_t absent = SIZE_MAX;
-    for (size_t i = 0; i < c->route_count; i++) {
-        if (!c->routes[i].self && c->routes[i].peer == NULL) return SIZE_MAX;
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
+        if (!r->self && r->peer == NULL) return false;
     }
-    if (routes_expected(c) == 0) return SIZE_MAX;
-    for (size_t i = 0; i < count; i++) {
-        if (route_leads_to(c, names[i])) continue;
-        if (absent != SIZE_MAX) return SIZE_MAX;
-        absent = i;
-    }
-    return absent;
+    return routes_expected(c) != 0;
 }
 
 const struct route *routes_missing(const struct cluster *c)
 {
-    for (size_t i = 0; i < c->route_count; i++) {
-        const struct route *r = &c->routes[i];
+    for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
         if (!r->self && (r->peer == NULL || !r->peer->pub.up)) return r;
     }
     return NULL;

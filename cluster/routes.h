@@ -9,9 +9,17 @@
 
 struct peer;
 struct link;
+enum route_kind {
+    ROUTE_CONFIGURED,
+    ROUTE_LEARNED,
+    ROUTE_RETIRED, /* A reload removed it. It is not dialled, but a link may still point to it. */
+};
+
 struct route {
+    struct list_node node; /* In cluster->routes. */
     struct cluster *cluster;
-    char name[256]; /* learned: who is said to be there; empty: configured */
+    enum route_kind kind;
+    char name[256]; /* Of a learned route: the node that is said to be there. */
     char host[256];
     int port;
     struct env_timer timer;
@@ -22,7 +30,9 @@ struct route {
     struct peer *peer; /* who answered last */
 };
 
-void routes_open(struct cluster *c, const struct cluster_route *routes, size_t count);
+/* Makes these the configured routes. Links that exist stay up. */
+void routes_set(struct cluster *c, const struct cluster_route *routes, size_t count);
+void routes_free(struct cluster *c);
 /* Another node says that this one listens there (gossip.h). It is dialled until it has links, as a
  * configured route is, but doesn't count as one. Harmless when it is known. */
 void routes_learn(struct cluster *c, const char *name, const char *host, int port);
@@ -44,9 +54,12 @@ void routes_dial_data(struct route *r, struct peer *p);
  * first configured route's is asked for, as clusters share one certificate. */
 const char *routes_tls_host(const struct route *r);
 size_t routes_expected(const struct cluster *c);
-/* Configured routes lead to all of these nodes but one: its place. SIZE_MAX: to all, to fewer, or it
- * isn't known yet where each leads. A list of seeds says nothing of who isn't in it. */
-size_t routes_absent(const struct cluster *c, const char *const *names, size_t count);
+/* Returns true if routes to other nodes are configured, and it is known which node each leads to.
+ */
+bool routes_identified(const struct cluster *c);
+/* Returns the configured route that leads to the node of this name; NULL if there is none. */
+const struct route *routes_naming(const struct cluster *c, const char *name);
+bool routes_configured(const struct cluster *c, const char *host, int port);
 /* Every route leads to this node or to a peer that is up. */
 bool routes_complete(const struct cluster *c);
 /* The first route that isn't, for a log line; NULL: none. */

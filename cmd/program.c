@@ -223,6 +223,17 @@ static void take_conf(struct program *p, struct conf *now)
     if (was != p->first) settings_free(was);
 }
 
+static void set_routes(const struct program *p, const struct conf_cluster *cluster)
+{
+    struct cluster_route *routes = check_alloc(cluster->route_count * sizeof *routes);
+    for (size_t i = 0; i < cluster->route_count; i++) {
+        snprintf(routes[i].host, sizeof routes[i].host, "%s", cluster->routes[i].host);
+        routes[i].port = (int)cluster->routes[i].port;
+    }
+    node_set_routes(p->node, routes, cluster->route_count);
+    free(routes);
+}
+
 static void log_changed(void *ctx, const char *path)
 {
     (void)ctx;
@@ -292,6 +303,7 @@ static int reload(void *ctx, char *why, size_t why_bytes)
     conf_apply_limits(now, b);
     conf_apply_metadata(now, &p->applied, b);
     broker_reload(node_broker(p->node));
+    set_routes(p, &now->cluster);
     conf_log_warnings(now);
     take_conf(p, now);
     LOG(INF, "Reloaded server configuration");

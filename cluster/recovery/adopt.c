@@ -34,12 +34,15 @@ void adopt_remove(struct env *env, const char *dir)
     (void)env->ops->unlink(env, dir);
 }
 
-static bool holds(struct env *env, const char *dir, uint64_t id)
+/* Returns 0 if the folder holds that checkpoint, E_NOTFOUND if not, or the error of a failed call.
+ */
+static int holds(struct env *env, const char *dir, uint64_t id)
 {
     struct manifest m;
-    bool there = manifest_load(env, dir, MANIFEST_NAME, &m) == 0 && m.at.id == id;
+    int rc = manifest_load(env, dir, MANIFEST_NAME, &m);
+    if (rc == 0 && m.at.id != id) rc = E_NOTFOUND;
     manifest_free(&m);
-    return there;
+    return rc == 0 || rc == E_IO || rc == E_DENIED || rc == E_FULL ? rc : E_NOTFOUND;
 }
 
 static int take_place(struct env *env, const char *dir, uint64_t id)
@@ -47,13 +50,18 @@ static int take_place(struct env *env, const char *dir, uint64_t id)
     char data[PATH_BYTES_MAX], fetched[PATH_BYTES_MAX];
     snprintf(data, sizeof data, "%s/data", dir);
     snprintf(fetched, sizeof fetched, "%s/catchup", dir);
-    if (holds(env, data, id)) return 0;
-    if (!holds(env, fetched, id)) {
-        LOG_CODE(ERR, LOG_CORRUPT, "%s/adopt names a checkpoint that isn't here", dir);
+    int rc = holds(env, data, id);
+    if (rc != E_NOTFOUND) return rc;
+    rc = holds(env, fetched, id);
+    if (rc == E_NOTFOUND) {
+        LOG_CODE(ERR, LOG_STORE_CORRUPT,
+                 "The checkpoint that %s/adopt names is missing, so this node has no usable state",
+                 dir);
         return E_CORRUPT;
     }
+    if (rc != 0) return rc;
     adopt_remove(env, data);
-    int rc = env->ops->rename(env, fetched, data);
+    rc = env->ops->rename(env, fetched, data);
     return rc == 0 ? env->ops->dir_sync(env, dir) : rc;
 }
 
@@ -64,7 +72,8 @@ int adopt_finish(struct env *env, const char *dir, struct group_checkpoint *out)
     int rc = manifest_load(env, dir, RECORD, &m);
     if (rc == E_NOTFOUND) return 0;
     if (rc != 0) {
-        LOG_CODE(ERR, LOG_CORRUPT, "%s/adopt can't be used: %s", dir, err_text(rc));
+        LOG_CODE(ERR, rc == E_CORRUPT ? LOG_CORRUPT : LOG_DISK,
+                 "Cannot read %s/adopt, the record of a fetched checkpoint: %s", dir, err_text(rc));
         return rc;
     }
     *out = m.at;
@@ -72,15 +81,17 @@ int adopt_finish(struct env *env, const char *dir, struct group_checkpoint *out)
     return take_place(env, dir, out->id);
 }
 
-bool adopt_waits(struct env *env, const char *dir)
+int adopt_waits(struct env *env, const char *dir, bool *waits)
 {
     char fetched[PATH_BYTES_MAX];
     struct manifest m;
-    if (manifest_load(env, dir, RECORD, &m) != 0) return false;
-    uint64_t id = m.at.id;
-    manifest_free(&m);
     snprintf(fetched, sizeof fetched, "%s/catchup", dir);
-    return holds(env, fetched, id); /* the store may have been the same one once, and is damaged */
+    int rc = manifest_load(env, dir, RECORD, &m);
+    /* Not asked of `data`: that may have been the same checkpoint once, and be corrupt now. */
+    if (rc == 0) rc = holds(env, fetched, m.at.id);
+    manifest_free(&m);
+    *waits = rc == 0;
+    return rc == E_IO || rc == E_DENIED || rc == E_FULL ? rc : 0;
 }
 
 void adopt_forget(struct env *env, const char *dir)

@@ -13,8 +13,8 @@ NODISCARD int adopt_record(struct env *env, const char *dir, const struct group_
 /* Before log and store are opened: what a record asks for. out->id == 0: there is none; else it is
  * for group_options.adopt. E_CORRUPT, with a line: it can't be done. */
 NODISCARD int adopt_finish(struct env *env, const char *dir, struct group_checkpoint *out);
-/* Is there a record whose checkpoint hasn't taken the store's place yet? */
-bool adopt_waits(struct env *env, const char *dir);
+/* Sets *waits if there is a record whose checkpoint has not replaced the state yet. */
+NODISCARD int adopt_waits(struct env *env, const char *dir, bool *waits);
 /* The log shows durably that it was heeded. Harmless without a record. */
 void adopt_forget(struct env *env, const char *dir);
 /* Removes a folder of files, if it is there. */

@@ -28,7 +28,7 @@ bool boots_knows(const char *name)
     return strcmp(name, NAME) == 0 || strcmp(name, NAME_NEW) == 0;
 }
 
-void boots_load(struct env *env, const char *dir, struct boots *out)
+int boots_load(struct env *env, const char *dir, struct boots *out)
 {
     struct env_file *file = NULL;
     uint8_t bytes[BYTES];
@@ -39,14 +39,15 @@ void boots_load(struct env *env, const char *dir, struct boots *out)
     int rc = env->ops->file_open(env, path, ENV_READ, &file);
     if (rc == 0) rc = env->ops->file_read(file, 0, bytes, BYTES, &got);
     env->ops->file_close(file);
-    if (rc != 0 || got != BYTES) return;
+    if (rc != 0 || got != BYTES) return rc == E_NOTFOUND ? 0 : rc;
     struct reader r = reader_of(bytes, BYTES);
     uint32_t magic = reader_u32(&r), members = reader_u32(&r);
     uint64_t count = reader_u64(&r), incarnation = reader_u64(&r);
     uint64_t flushed = reader_u64(&r), check = reader_u64(&r);
-    if (r.bad || magic != MAGIC || check != XXH3_64bits(bytes, BYTES_CHECKED)) return;
+    if (r.bad || magic != MAGIC || check != XXH3_64bits(bytes, BYTES_CHECKED)) return 0;
     *out = (struct boots){
         .count = count, .incarnation = incarnation, .flushed = flushed, .members = members};
+    return 0;
 }
 
 int boots_store(struct env *env, const char *dir, const struct boots *b)
@@ -79,11 +80,17 @@ uint64_t boots_new_incarnation(struct env *env)
 int boots_count(struct env *env, const char *dir, struct boots *b, struct log_facts *facts)
 {
     if (b->incarnation != 0 && facts->incarnation != 0 && b->incarnation != facts->incarnation) {
-        LOG_CODE(ERR, LOG_CORRUPT, "%s: the log's meta file is of another life than boots", dir);
+        LOG_CODE(ERR, LOG_CORRUPT,
+                 "In %s, log/meta and boots belong to different stores: one was replaced or "
+                 "restored without the other, so the Raft log cannot be trusted",
+                 dir);
         return E_CORRUPT;
     }
     if (facts->boots < b->count && facts->boots != 0)
-        LOG_CODE(WRN, LOG_CORRUPT, "%s: the log's meta file is older than the last start", dir);
+        LOG(INF,
+            "%s/log/meta lacks the last start of this node, which was probably interrupted; "
+            "continuing with the higher start count",
+            dir);
     if (facts->boots < b->count) facts->boots = b->count;
     facts->boots++;
     if (facts->incarnation == 0) facts->incarnation = boots_new_incarnation(env);

@@ -75,6 +75,7 @@ struct catchup_recv {
     size_t chunks, writes;         /* asked for and not written; being written */
     struct list writing;
     struct mono heard;
+    struct mono ticked;
     struct mono again; /* no offer is taken before */
     struct env_timer tick;
     struct env_worker *worker;
@@ -250,8 +251,8 @@ static void begin(struct catchup_recv *r, const struct recv_offer *offer);
 static void idle(struct catchup_recv *r, const char *why)
 {
     if (r->state != RECV_IDLE && r->state != RECV_HERE && why != NULL)
-        LOG(INF, "Catch-up: fetching the checkpoint at %llu ends: %s", (unsigned long long)r->index,
-            why);
+        LOG(INF, "Catch-up: stopped fetching the checkpoint at entry %llu: %s",
+            (unsigned long long)r->index, why);
     r->state = RECV_IDLE;
     r->fetch++;
     r->id = 0;
@@ -259,9 +260,15 @@ static void idle(struct catchup_recv *r, const char *why)
     env_timer_start(&r->tick, r->o.keep_ns);
 }
 
+static void report_failure(struct catchup_recv *r)
+{
+    if (r->o.failed != NULL) r->o.failed(r->o.ctx, r->source);
+}
+
 static void source_gone(struct catchup_recv *r, const char *why)
 {
     struct recv_offer other = r->other;
+    report_failure(r);
     idle(r, why);
     if (other.source != 0) begin(r, &other);
 }
@@ -295,14 +302,18 @@ static void end_done(struct env_job *job)
     r->job_busy = false;
     if (r->job_fetch != r->fetch) return;
     if (r->rc != 0) {
-        LOG_CODE(ERR, LOG_CORRUPT, "Catch-up: the checkpoint that was fetched can't be used: %s",
-                 err_text(r->rc));
+        LOG_CODE(ERR, r->rc == E_IO ? LOG_DISK : LOG_STORE_CORRUPT,
+                 "Catch-up: the fetched checkpoint in %s failed verification: %s. Fetching again, "
+                 "from another node if there is one",
+                 r->dir, err_text(r->rc));
+        report_failure(r);
         idle(r, NULL);
         return;
     }
     r->state = RECV_HERE;
     env_timer_stop(&r->tick);
-    LOG(INF, "Catch-up: the checkpoint at %llu is here", (unsigned long long)r->index);
+    LOG(INF, "Catch-up: the checkpoint at entry %llu is fetched and verified",
+        (unsigned long long)r->index);
     r->o.fetched(r->o.ctx, &r->manifest.at);
 }
 
@@ -329,8 +340,11 @@ static void write_done(struct env_job *job)
     r->writes--;
     if (current) r->chunks--;
     if (current && w->rc != 0) {
-        LOG_CODE(WRN, LOG_DISK, "Catch-up: a part of the checkpoint can't be kept: %s",
-                 err_text(w->rc));
+        LOG_CODE(
+            WRN, LOG_DISK,
+            "Catch-up: cannot store a part of the checkpoint in %s: %s. Retrying; check the disk",
+            r->dir, err_text(w->rc));
+        if (w->rc == E_CORRUPT) report_failure(r);
         idle(r, "it will be tried again");
         current = false;
     }
@@ -388,8 +402,8 @@ static void pull(struct catchup_recv *r)
 static void no_room(struct catchup_recv *r)
 {
     LOG_CODE(ERR, LOG_DISK_FULL,
-             "Catch-up: there is no room for the checkpoint in %s, %llu MiB more are needed: this "
-             "node stays behind until there is",
+             "Catch-up: there is no room for the checkpoint in %s, %llu MiB more are needed. This "
+             "node stays behind until you free the space or grow the volume",
              r->dir, (unsigned long long)(r->lacking >> 20) + 1);
     idle(r, NULL);
     r->again.ns = env_mono(r->env).ns + AGAIN_NS;
@@ -406,7 +420,8 @@ static void prepare_done(struct env_job *job)
         return;
     }
     if (r->rc != 0) {
-        LOG_CODE(WRN, LOG_DISK, "Catch-up: %s can't be used: %s", r->dir, err_text(r->rc));
+        LOG_CODE(WRN, LOG_DISK, "Catch-up: cannot prepare %s: %s. Retrying; check the disk", r->dir,
+                 err_text(r->rc));
         idle(r, "it will be tried again");
         return;
     }
@@ -467,7 +482,7 @@ void catchup_recv_frame(struct catchup_recv *r, node_id from, struct slice body)
     if (r->state != RECV_IDLE && from == r->source && f.id == r->id) {
         r->heard = env_mono(r->env);
         if (f.status == CATCHUP_GONE && r->state < RECV_ENDING)
-            source_gone(r, "its source has it no more");
+            source_gone(r, "the source no longer has it");
         else if (f.kind == CATCHUP_LIST)
             on_list(r, rest);
         else if (f.kind == CATCHUP_CHUNK)
@@ -497,7 +512,9 @@ static void ticked(struct env_timer *t)
 {
     struct catchup_recv *r = CONTAINER_OF(t, struct catchup_recv, tick);
     /* Nothing is asked for while what came is written; a table's sync may take long. */
-    if (r->writes != 0) r->heard = env_mono(r->env);
+    bool stalled = env_mono(r->env).ns - r->ticked.ns > ASK_NS; /* This process, not the source. */
+    if (r->writes != 0 || stalled) r->heard = env_mono(r->env);
+    r->ticked = env_mono(r->env);
     uint64_t silent = env_mono(r->env).ns - r->heard.ns;
     if (r->state == RECV_IDLE && !r->job_busy) {
         submit(r, clear_run, clear_done);
@@ -506,7 +523,7 @@ static void ticked(struct env_timer *t)
     env_timer_start(t, TICK_NS);
     if (r->state != RECV_ASKING && r->state != RECV_PULLING) return;
     if (silent > SILENCE_NS)
-        source_gone(r, "its source is silent");
+        source_gone(r, "the source does not answer");
     else if (silent > ASK_NS)
         ask_again(r);
 }
@@ -515,7 +532,8 @@ static void ticked(struct env_timer *t)
 
 static void begin(struct catchup_recv *r, const struct recv_offer *offer)
 {
-    LOG(INF, "Catch-up: this node's log is too old; fetching a checkpoint at %llu",
+    LOG(INF,
+        "Catch-up: this node cannot catch up from the log; fetching a checkpoint at entry %llu",
         (unsigned long long)offer->index);
     r->state = RECV_ASKING;
     r->fetch++;
@@ -523,7 +541,7 @@ static void begin(struct catchup_recv *r, const struct recv_offer *offer)
     r->id = offer->id;
     r->index = offer->index;
     r->other = (struct recv_offer){0};
-    r->heard = env_mono(r->env);
+    r->heard = r->ticked = env_mono(r->env);
     env_timer_start(&r->tick, TICK_NS);
     ask_open(r);
 }
@@ -542,7 +560,7 @@ log_index catchup_recv_offer(struct catchup_recv *r, node_id source, uint64_t id
 void catchup_recv_stop(struct catchup_recv *r)
 {
     r->other = (struct recv_offer){0};
-    idle(r, "the log came first");
+    idle(r, "the log has caught up");
 }
 
 static void record_done(struct env_job *job)
@@ -550,8 +568,10 @@ static void record_done(struct env_job *job)
     struct catchup_recv *r = CONTAINER_OF(job, struct catchup_recv, job);
     r->job_busy = false;
     if (r->rc != 0)
-        FATAL(EXIT_DISK, "Catch-up: the record in %s can't be written: %s", r->record_dir,
-              err_text(r->rc));
+        FATAL(EXIT_DISK,
+              "Catch-up: cannot write %s/adopt: %s. The node exits and leaves its data as it is; "
+              "check the volume, then start it again",
+              r->record_dir, err_text(r->rc));
     r->recorded(r->recorded_ctx);
 }
 

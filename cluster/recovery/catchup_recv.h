@@ -18,6 +18,8 @@ struct catchup_recv_options {
     int (*verify)(void *ctx, const char *dir, const struct group_checkpoint *c);
     /* All of it is here, verified and durable, and stays until catchup_recv_stop. */
     void (*fetched)(void *ctx, const struct group_checkpoint *c);
+    /* The source stopped answering, or its files did not verify. May be NULL. */
+    void (*failed)(void *ctx, node_id source);
     /* What source offers wasn't fetched: the disk lacks so many bytes for it. May be NULL. */
     void (*no_room)(void *ctx, node_id source, uint64_t bytes);
     void *ctx;

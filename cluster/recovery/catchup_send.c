@@ -137,7 +137,7 @@ static void remove_files(struct catchup_send *s)
 
 static void drop(struct catchup_send *s)
 {
-    LOG(INF, "Catch-up: the checkpoint at %llu is dropped",
+    LOG(INF, "Catch-up: deleting this node's checkpoint at entry %llu",
         (unsigned long long)s->manifest.at.index);
     for (struct list_node *n; (n = list_pop_front(&s->reads)) != NULL;)
         free(CONTAINER_OF(n, struct send_read, node));
@@ -156,8 +156,10 @@ static void make(struct catchup_send *s)
 
 static void unreadable(struct catchup_send *s, int rc)
 {
-    LOG_CODE(WRN, LOG_DISK, "Catch-up: the checkpoint in %s can't be read: %s", s->dir,
-             err_text(rc));
+    LOG_CODE(
+        WRN, LOG_DISK,
+        "Catch-up: cannot read the checkpoint in %s: %s. Another one will be made; check the disk",
+        s->dir, err_text(rc));
     drop(s);
 }
 
@@ -183,7 +185,10 @@ void catchup_send_made(struct catchup_send *s, int rc, const struct group_checkp
 {
     CHECK(s->state == SEND_MAKING);
     if (rc != 0) {
-        LOG_CODE(WRN, LOG_DISK, "Catch-up: a checkpoint can't be made: %s", err_text(rc));
+        LOG_CODE(WRN, LOG_DISK,
+                 "Catch-up: cannot make a checkpoint in %s for a peer: %s. It will be tried again, "
+                 "here or on another node; check the disk",
+                 s->dir, err_text(rc));
         s->o.gone(s->o.ctx);
         remove_files(s);
         return;

@@ -53,6 +53,8 @@ static void look(struct disk_watch *d)
     uint64_t left = 0, unwritten = d->o.unwritten(d->o.ctx);
     bool *low = &d->troubles[DISK_LOW].here;
     d->troubles[DISK_HANGS].here = d->o.writing(d->o.ctx) > HANGS_NS;
+    bool log_works = d->o.log_writing != NULL && d->o.log_writing(d->o.ctx) <= HANGS_NS;
+    d->troubles[DISK_ONLY_STORE_HANGS].here = d->troubles[DISK_HANGS].here && log_works;
     d->troubles[DISK_LOG_FULL].here = d->o.log_full(d->o.ctx);
     int rc = d->o.env->ops->disk_space(d->o.env, d->o.dir, &d->total, &left);
     if (rc != 0) return; /* as it was */
@@ -60,6 +62,7 @@ static void look(struct disk_watch *d)
     uint64_t mark = reserve(d), back = mark + mark / 4;
     *low = d->left < (*low ? back : mark);
     d->critical = d->left < mark / 4;
+    if (d->o.measured != NULL) d->o.measured(d->o.ctx, d->total, left, mark);
 }
 
 /* ---- peers ---- */
@@ -142,12 +145,37 @@ static bool majority_has(const struct disk_watch *d, enum disk_trouble what)
     return any && good < voters / 2 + 1;
 }
 
+node_id disk_watch_healthy_voter(const struct disk_watch *d)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members));
+    for (const struct group_member *m = members; m < members + count; m++) {
+        if (!m->voter || m->away || m->id == d->o.self) continue;
+        if (!has(d, DISK_HANGS, m->id) && !has(d, DISK_LOW, m->id)) return m->id;
+    }
+    return 0;
+}
+
+/* A commit needs a majority of logs, but serving clients needs only one store. */
+static bool another_can_serve(const struct disk_watch *d)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members)), voters = 0, logs = 0;
+    for (const struct group_member *m = members; m < members + count; m++) {
+        bool log_works = !has(d, DISK_HANGS, m->id) || has(d, DISK_ONLY_STORE_HANGS, m->id);
+        voters += m->voter;
+        logs += m->voter && !m->away && log_works;
+    }
+    return logs > voters / 2 && disk_watch_healthy_voter(d) != 0;
+}
+
 /* ---- what follows ---- */
 
 static bool must_go(const struct disk_watch *d, bool full)
 {
     if (d->o.cluster == NULL) return false;
     if (d->troubles[DISK_HANGS].here && (d->apart || d->o.writing(d->o.ctx) > HANGS_APART_NS)) {
+        if (another_can_serve(d) && !d->paused) return true;
         /* Where logs are full, only the leader's is sure to have all that a read must see. */
         if (!majority_has(d, DISK_HANGS) || (d->paused && d->o.follows(d->o.ctx))) return true;
     }
@@ -161,8 +189,8 @@ static void decide_pause(struct disk_watch *d)
     d->paused = paused;
     if (paused)
         LOG_CODE(ERR, LOG_DISK_FULL,
-                 "no disk space is left for the Raft log: acks and deletes wait, too, until there "
-                 "is room again; reads go on");
+                 "On a majority of the nodes no disk space is left for the Raft log. Acks and "
+                 "deletes wait too; reads continue. Free some space or grow the volumes");
     d->o.pause(d->o.ctx, paused);
 }
 
@@ -173,11 +201,12 @@ static void decide(struct disk_watch *d)
         d->full = full;
         if (full)
             LOG_CODE(ERR, LOG_DISK_FULL,
-                     "disk space is low (%llu MiB left here of %llu): publishes are refused until "
-                     "there is room again; reads, acks and deletes go on",
+                     "Publishes are refused because disk space is low on too many nodes (here %llu "
+                     "of %llu MiB are free). Reads, acks and deletes continue. Purge streams or "
+                     "grow the volumes",
                      (unsigned long long)(d->left >> 20), (unsigned long long)(d->total >> 20));
         else
-            LOG(INF, "there is disk space again: publishes are taken");
+            LOG(INF, "There is enough disk space again; publishes are accepted");
         d->o.full(d->o.ctx, full);
     }
     bool apart = must_go(d, full);
@@ -185,12 +214,14 @@ static void decide(struct disk_watch *d)
     d->apart = apart;
     if (apart && d->troubles[DISK_HANGS].here)
         LOG_CODE(ERR, LOG_DISK,
-                 "a write to the disk hangs, and the other nodes go on: clients are sent to them "
-                 "until it is over");
+                 "A write to the disk hangs in %s while other nodes can serve. Clients are sent to "
+                 "them until it completes; check the volume",
+                 d->o.dir);
     else if (apart)
         LOG_CODE(ERR, LOG_DISK_FULL,
-                 "hardly any disk space is left here, and the other nodes go on: clients are sent "
-                 "to them until there is room again");
+                 "The disk of %s is almost full while other nodes can serve. Clients are sent to "
+                 "them; free some space or grow the volume",
+                 d->o.dir);
     d->o.apart(d->o.ctx, apart);
 }
 

@@ -13,7 +13,6 @@
  * voters. A node that is critical, or hangs, while the others go on gets out of the way: it would
  * fall behind them, and its clients with it. All of it ends by itself. Thread: loop; asks the file
  * system twice a second, and more often the sooner a burst could fill it.
- * Source: reliability.md 4 (disk full).
  */
 #pragma once
 
@@ -22,7 +21,13 @@
 #include "store/base/env.h"
 
 struct disk_watch;
-enum disk_trouble { DISK_LOW = 1, DISK_HANGS, DISK_LOG_FULL, DISK_TROUBLES };
+enum disk_trouble {
+    DISK_LOW = 1,
+    DISK_HANGS,
+    DISK_LOG_FULL,
+    DISK_ONLY_STORE_HANGS, /* Said with DISK_HANGS: the log is still written. */
+    DISK_TROUBLES
+};
 
 struct disk_watch_options {
     struct env *env;
@@ -34,6 +39,10 @@ struct disk_watch_options {
     uint64_t (*unwritten)(void *ctx);   /* bytes that are still to be written */
     uint64_t (*writing)(void *ctx);     /* ns that the slowest write is waited for */
     bool (*log_full)(void *ctx);
+    /* The part of `writing` that is the log's. NULL: all of it. */
+    uint64_t (*log_writing)(void *ctx);
+    /* Takes each measurement of the disk, and the limit for publishes. May be NULL. */
+    void (*measured)(void *ctx, uint64_t total, uint64_t left, uint64_t limit);
     bool (*follows)(void *ctx);            /* another node leads */
     void (*pause)(void *ctx, bool paused); /* nothing is to be added to the log; or again */
     void (*full)(void *ctx, bool full); /* publishes are refused from now on; or taken again */
@@ -44,6 +53,8 @@ struct disk_watch_options {
 };
 struct disk_watch *disk_watch_new(const struct disk_watch_options *o);
 void disk_watch_free(struct disk_watch *d); /* NULL is harmless */
+/* Returns another voter that is connected and whose disk has no trouble; 0 if there is none. */
+node_id disk_watch_healthy_voter(const struct disk_watch *d);
 /* After each write to the log: what is left of that may not last until the next look. */
 void disk_watch_written(struct disk_watch *d);
 void disk_watch_heard(struct disk_watch *d, node_id from, enum disk_trouble what, bool there);

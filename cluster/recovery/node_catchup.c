@@ -83,6 +83,7 @@ static void scan_done(struct env_job *job)
 {
     struct node_catchup *c = CONTAINER_OF(job, struct node_catchup, job);
     int rc = c->more ? E_AGAIN : c->rc == 0 ? judge(c) : c->rc;
+    group_checkpoint_progress(c->group);
     if (rc == E_AGAIN) {
         env_submit(c->env, c->reader, &c->job);
         return;
@@ -146,7 +147,7 @@ static int recv_verify(void *ctx, const char *dir, const struct group_checkpoint
     struct node_catchup *c = ctx;
     struct kv *kv = NULL;
     int rc = c->o.kv_open(c->o.kv_ctx, c->env, dir, VERIFY_CACHE_BYTES, &kv);
-    if (rc != 0) return rc == E_IO ? E_CORRUPT : rc; /* so does RocksDB call what it can't read */
+    if (rc != 0) return rc;
     rc = checkpoint_check(kv, (struct store_at){.index = at->index, .term = at->term});
     kv->ops->close(kv);
     return rc;
@@ -155,6 +156,12 @@ static void recv_fetched(void *ctx, const struct group_checkpoint *at)
 {
     struct node_catchup *c = ctx;
     group_checkpoint_fetched(c->group, at);
+}
+
+static void recv_failed(void *ctx, node_id source)
+{
+    struct node_catchup *c = ctx;
+    group_checkpoint_failed(c->group, source);
 }
 
 static void recv_no_room(void *ctx, node_id source, uint64_t bytes)
@@ -283,6 +290,7 @@ void node_catchup_start(struct node_catchup *c,
                                       .dir = dir,
                                       .verify = recv_verify,
                                       .fetched = recv_fetched,
+                                      .failed = recv_failed,
                                       .no_room = recv_no_room,
                                       .ctx = c};
     c->recv = catchup_recv_new(&ro);

@@ -1,19 +1,24 @@
-/* node_life.c - see node_life.h. The mark `damaged` says that the state is, or that all is being
- * moved aside: then `emptied` is there, too. */
+/* node_life.c - see node_life.h. The mark `damaged` alone concerns the state. Together with
+ * `emptied` it means that the whole store is to be quarantined. */
 #include "cluster/recovery/node_life.h"
 
 #include <stdio.h>
 
 #include "cluster/recovery/adopt.h"
 #include "cluster/recovery/node_catchup.h"
+#include "cluster/recovery/quarantine_space.h"
+#include "raft/raft_codes.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
-#define ALONE_NS (60 * NS_PER_S)
+/* How long a node awaits a checkpoint before it tries its own state again: in general, and when
+ * every connected peer reports that it has none to give. */
+#define UNOFFERED_NS (60 * NS_PER_S)
+#define STATELESS_NS (5 * NS_PER_S)
 #define AT_WORK_NS (15 * NS_PER_S)
+#define TRIM_NS (600 * NS_PER_S)
 #define START_BYTES MIB(4)
-#define REFILL "refill"
 
 static void enter(struct node_life *l, enum node_phase phase)
 {
@@ -21,7 +26,7 @@ static void enter(struct node_life *l, enum node_phase phase)
     l->phase = phase;
 }
 
-/* Have others what this node holds? One that the others dial has no routes of its own. */
+/* A node that the others dial has no routes of its own, so the member count comes first. */
 static bool has_copies(const struct node_life *l)
 {
     return l->clustered && (l->boots.members > 1 || (l->boots.members == 0 && l->peers));
@@ -35,115 +40,23 @@ static void guard(struct node_life *l)
     quarantine_guard(&l->quarantine);
 }
 
-const char *node_life_state_dir(const struct node_life *l)
-{
-    return l->phase == PHASE_AWAITING_CHECKPOINT ? REFILL : "data";
-}
-
-/* The log must reach as far as the state did, or it isn't whole; boots tells. */
+/* The log must reach as far as the state did, and only `boots` knows how far that was. */
 static bool may_refill(const struct node_life *l)
 {
-    return l->restart != NULL && l->boots.flushed != 0 && !quarantine_emptied(&l->quarantine);
+    return l->restart != NULL && l->boots.flushed != 0 && !l->quarantine.emptied;
 }
 
-static void remove_refill(const struct node_life *l)
+/* ---- at the start ---- */
+
+const char *node_life_dir(const struct node_life *l, char out[QUARANTINE_PATH_BYTES])
 {
-    char dir[QUARANTINE_DIR_BYTES + 16];
-    snprintf(dir, sizeof dir, "%s/" REFILL, l->quarantine.dir);
-    adopt_remove(l->env, dir);
+    snprintf(out, QUARANTINE_PATH_BYTES, "%s%s", l->quarantine.dir,
+             l->phase == PHASE_AWAITING_PEER ? "/" QUARANTINE_STANDIN : "");
+    return l->phase == PHASE_AWAITING_CHECKPOINT ? QUARANTINE_REFILL : "data";
 }
 
-static int move_aside(struct node_life *l)
-{
-    enter(l, PHASE_OPENING);
-    int rc = quarantine_move(&l->quarantine);
-    boots_load(l->env, l->quarantine.dir, &l->boots);
-    return rc;
-}
-
-/* The copy is here: the damaged state goes, and the record puts the copy in its place. */
-static int replace(struct node_life *l)
-{
-    int rc = quarantine_set_aside(&l->quarantine, "data");
-    if (rc != 0) return rc;
-    quarantine_unmark(&l->quarantine);
-    LOG_CODE(WRN, LOG_CORRUPT,
-             "the damaged store was moved to a folder of its own in %s: a peer's copy of the state "
-             "takes its place",
-             l->quarantine.dir);
-    return 0;
-}
-
-/* What a process that met damage left to this one. */
-static int settle(struct node_life *l)
-{
-    struct quarantine *q = &l->quarantine;
-    if (!quarantine_marked(q)) return 0;
-    if (!has_copies(l)) return E_CORRUPT;
-    if (quarantine_emptied(q)) return move_aside(l); /* ended in the middle of that, or damaged anew */
-    if (adopt_waits(l->env, q->dir)) return replace(l);
-    if (!may_refill(l)) return move_aside(l);
-    adopt_forget(l->env, q->dir); /* of what is damaged now */
-    enter(l, PHASE_AWAITING_CHECKPOINT);
-    return 0;
-}
-
-static int open_once(struct node_life *l, const struct node_life_store *o, bool *state_failed)
-{
-    remove_refill(l);
-    *state_failed = false;
-    if (l->phase == PHASE_AWAITING_CHECKPOINT)
-        LOG_CODE(
-            WRN, LOG_CORRUPT,
-            "this node's state is damaged: its log votes on, and a peer's copy of the state is "
-            "fetched");
-    int rc = o->open(o->ctx, state_failed);
-    if (rc == E_IO && has_copies(l) && quarantine_disk_failed(&l->quarantine)) rc = E_CORRUPT;
-    if (rc == E_CORRUPT && has_copies(l)) o->close(o->ctx);
-    return rc;
-}
-
-static int open_damaged(struct node_life *l, const struct node_life_store *o, bool state_failed)
-{
-    int rc = E_CORRUPT;
-    if (state_failed && l->phase != PHASE_AWAITING_CHECKPOINT && may_refill(l)) {
-        quarantine_mark(&l->quarantine, "it can't be opened\n");
-        adopt_forget(l->env, l->quarantine.dir);
-        enter(l, PHASE_AWAITING_CHECKPOINT);
-        rc = open_once(l, o, &state_failed);
-    }
-    if (rc != E_CORRUPT) return rc;
-    rc = move_aside(l);
-    return rc == 0 ? open_once(l, o, &state_failed) : rc;
-}
-
-int node_life_open(struct node_life *l, const char *store_dir, const struct node_life_store *o)
-{
-    struct quarantine *q = &l->quarantine;
-    l->opened = env_mono(l->env);
-    quarantine_init(q, l->env, store_dir);
-    boots_load(l->env, q->dir, &l->boots);
-    bool state_failed = false;
-    int rc = settle(l);
-    if (rc == 0) rc = open_once(l, o, &state_failed);
-    if (rc == E_CORRUPT && !has_copies(l))
-        quarantine_refuse(q);
-    else if (rc == E_CORRUPT)
-        rc = open_damaged(l, o, state_failed);
-    if (rc == 0 && l->phase == PHASE_OPENING)
-        enter(l, quarantine_emptied(q) ? PHASE_REJOINING : PHASE_SERVING);
-    if (l->phase == PHASE_REJOINING && !l->clustered) {
-        LOG(ERR, "%s was emptied to be filled by a cluster, but none is configured: see %s/emptied",
-            q->dir, q->dir);
-        rc = E_CORRUPT;
-    }
-    if (rc == 0) guard(l);
-    return rc;
-}
-
-/* Data of a nats-server lies in the same place under a folder per account: never ours, never empty.
- */
-static void foreign_entry(void *ctx, const char *name)
+/* A nats-server keeps its data in the same place, in a folder per account. */
+static void note_foreign(void *ctx, const char *name)
 {
     bool *foreign = ctx;
     if (strcmp(name, "log") == 0 || strcmp(name, "data") == 0 || strcmp(name, "lost+found") == 0)
@@ -151,21 +64,284 @@ static void foreign_entry(void *ctx, const char *name)
     if (!boots_knows(name) && !quarantine_knows(name) && !node_catchup_knows(name)) *foreign = true;
 }
 
-int node_life_look_whose(const struct node_life *l)
+static int read_folder(struct node_life *l)
 {
+    struct quarantine *q = &l->quarantine;
     bool foreign = false;
-    int rc = l->env->ops->dir_list(l->env, l->quarantine.dir, foreign_entry, &foreign);
-    if (rc != 0 || !foreign) return rc;
-    LOG(ERR,
-        "%s holds data that is not Gannet's (a nats-server's?): choose another store_dir, or move "
-        "it away; gannet import takes streams over from a running nats-server",
-        l->quarantine.dir);
-    return E_FOREIGN;
+    int rc = l->env->ops->mkdir(l->env, q->dir);
+    if (rc == 0) rc = l->env->ops->dir_list(l->env, q->dir, note_foreign, &foreign);
+    if (rc == 0 && foreign) {
+        LOG_CODE(ERR, LOG_START,
+                 "%s holds data that is not Gannet's (a nats-server's?): choose another store_dir, "
+                 "or move "
+                 "it away; gannet import takes streams over from a running nats-server",
+                 q->dir);
+        return E_FOREIGN;
+    }
+    if (rc == 0) rc = quarantine_load(q);
+    if (rc == 0) rc = quarantine_restore_finish(q);
+    if (rc == 0) rc = boots_load(l->env, q->dir, &l->boots);
+    if (rc != 0)
+        LOG_CODE(ERR, LOG_FILE_FAILED,
+                 "could not create storage directory %s, or read it: %s. Check the path, its owner "
+                 "and the volume",
+                 q->dir, err_text(rc));
+    return rc;
 }
 
-/* ---- while it runs ---- */
+static int move_aside(struct node_life *l)
+{
+    int rc = quarantine_move(&l->quarantine);
+    if (rc == 0) l->boots = (struct boots){0};
+    return rc;
+}
 
-/* Those that come back from the dead meet the recovered one as soon as they start. */
+static void await_checkpoint(struct node_life *l)
+{
+    adopt_forget(l->env, l->quarantine.dir); /* It is the record of the corrupt state. */
+    enter(l, PHASE_AWAITING_CHECKPOINT);
+    LOG_CODE(WRN, LOG_STORE_CORRUPT,
+             "The state in %s/data cannot be used; fetching a checkpoint from a peer. The Raft log "
+             "is intact, so this node keeps voting",
+             l->quarantine.dir);
+}
+
+static int await_peer(struct node_life *l)
+{
+    if (l->restart == NULL) return move_aside(l);
+    l->boots = (struct boots){0};
+    enter(l, PHASE_AWAITING_PEER);
+    LOG_CODE(WRN, LOG_STORE_CORRUPT,
+             "The store in %s is corrupt. It stays in place until a peer with data is connected; "
+             "this node then joins as a new member",
+             l->quarantine.dir);
+    return 0;
+}
+
+/* The checkpoint has arrived; its record puts it in the place of the state. */
+static int quarantine_state(struct node_life *l)
+{
+    int rc = quarantine_set_aside(&l->quarantine, "data");
+    if (rc != 0) return rc;
+    quarantine_unmark(&l->quarantine);
+    LOG_CODE(WRN, LOG_STORE_CORRUPT,
+             "The unusable state was moved to %s/damaged-<time>, and a peer's checkpoint replaces "
+             "it. Check the disk",
+             l->quarantine.dir);
+    return 0;
+}
+
+/* Acts on the mark `damaged` that an earlier process left. */
+static int follow_mark(struct node_life *l)
+{
+    struct quarantine *q = &l->quarantine;
+    bool fetched = false;
+    if (q->damage == DAMAGE_NONE) return 0;
+    int rc = q->emptied ? 0 : adopt_waits(l->env, q->dir, &fetched);
+    if (rc != 0) return rc;
+    if (fetched && has_copies(l)) return quarantine_state(l);
+    if (q->damage == DAMAGE_UNPROVEN || q->damage == DAMAGE_REPAIR) {
+        quarantine_unmark(q);
+        return 0;
+    }
+    if (q->emptied && l->clustered) return move_aside(l);
+    if (!has_copies(l)) return E_CORRUPT;
+    if (!may_refill(l)) return await_peer(l);
+    await_checkpoint(l);
+    return 0;
+}
+
+static int open_once(struct node_life *l, const struct node_life_store *o, bool *state_failed)
+{
+    quarantine_space_delete(&l->quarantine, QUARANTINE_REFILL);
+    quarantine_space_delete(&l->quarantine, QUARANTINE_STANDIN);
+    *state_failed = false;
+    return o->open(o->ctx, state_failed);
+}
+
+/* Earlier versions also quarantined intact stores, on all nodes at once. As long as this node has
+ * stored nothing under its new identity, it can safely return to the old one. */
+static int open_or_restore(struct node_life *l, const struct node_life_store *o, bool *state_failed)
+{
+    struct quarantine *q = &l->quarantine;
+    int rc = open_once(l, o, state_failed);
+    while (rc == 0 && q->emptied && l->phase == PHASE_OPENING && o->is_empty(o->ctx)) {
+        char name[64];
+        bool found = false;
+        rc = quarantine_find_unconfirmed(q, name, &found);
+        if (rc != 0 || !found) break;
+        o->close(o->ctx);
+        rc = quarantine_restore(q, name);
+        if (rc == 0) rc = boots_load(l->env, q->dir, &l->boots);
+        if (rc == 0) rc = open_once(l, o, state_failed);
+    }
+    return rc;
+}
+
+static int open_corrupt(struct node_life *l, const struct node_life_store *o, bool state_failed)
+{
+    o->close(o->ctx);
+    if (state_failed && l->phase == PHASE_OPENING && may_refill(l)) {
+        quarantine_mark(&l->quarantine, QUARANTINE_UNOPENED "\n");
+        await_checkpoint(l);
+        int rc = open_once(l, o, &state_failed);
+        if (rc != E_CORRUPT) return rc;
+        o->close(o->ctx);
+    }
+    int rc = await_peer(l);
+    return rc == 0 ? open_once(l, o, &state_failed) : rc;
+}
+
+/* Returns true if the node stays out of the cluster. */
+static bool follow_removal(struct node_life *l)
+{
+    struct quarantine *q = &l->quarantine;
+    if (!l->clustered || q->removal == REMOVAL_NONE) return false;
+    l->rejoin = q->removal == REMOVAL_REVOKED;
+    if (l->rejoin) {
+        quarantine_unmark_removed(q);
+        return false;
+    }
+    enter(l, PHASE_REMOVED);
+    LOG_CODE(ERR, LOG_MEMBER,
+             "This node was removed from its cluster; its clients reach JetStream through the "
+             "members. It rejoins when their routes name it %s, or when %s is emptied",
+             q->removal == REMOVAL_WHILE_UP ? "anew" : "again", q->dir);
+    return true;
+}
+
+int node_life_open(struct node_life *l, const char *store_dir, const struct node_life_store *o)
+{
+    struct quarantine *q = &l->quarantine;
+    bool state_failed = false;
+    l->opened = env_mono(l->env);
+    quarantine_init(q, l->env, store_dir);
+    int rc = read_folder(l);
+    if (rc != 0 || follow_removal(l)) return rc;
+    bool repairs = q->damage == DAMAGE_REPAIR && has_copies(l);
+    rc = follow_mark(l);
+    if (rc == 0) rc = open_or_restore(l, o, &state_failed);
+    if (rc == E_CORRUPT && !has_copies(l)) {
+        quarantine_refuse(q);
+    } else if (rc == E_CORRUPT && l->phase != PHASE_AWAITING_PEER) {
+        rc = open_corrupt(l, o, state_failed);
+    }
+    if (rc != 0) return rc;
+    if (l->phase == PHASE_OPENING) {
+        enter(l, q->emptied ? PHASE_REJOINING : repairs ? PHASE_REPAIRING : PHASE_SERVING);
+    }
+    if (l->phase == PHASE_REJOINING && !l->clustered) {
+        LOG_CODE(ERR, LOG_START,
+                 "The store in %s was emptied to be refilled by a cluster, but none is configured. "
+                 "Configure the cluster again, or empty the folder to start afresh",
+                 q->dir);
+        return E_CORRUPT;
+    }
+    if (l->phase != PHASE_AWAITING_PEER) guard(l);
+    return 0;
+}
+
+/* ---- work in the background ---- */
+
+static void submit(struct node_life *l, struct env_job *job)
+{
+    if (l->worker == NULL) l->worker = l->env->ops->worker_new(l->env, "recovery");
+    env_submit(l->env, l->worker, job);
+}
+
+static void boots_run(struct env_job *job)
+{
+    struct node_life *l = CONTAINER_OF(job, struct node_life, boots_job);
+    int rc = boots_store(l->env, l->quarantine.dir, &l->writing);
+    if (rc == 0) return;
+    LOG_CODE(WRN, LOG_FILE_FAILED,
+             "Cannot write %s/boots: %s. The node continues; check the volume", l->quarantine.dir,
+             err_text(rc));
+}
+
+static void boots_done(struct env_job *job)
+{
+    CONTAINER_OF(job, struct node_life, boots_job)->boots_busy = false;
+}
+
+static void write_boots(struct node_life *l)
+{
+    if (l->boots_busy) return; /* The next check sees the difference. */
+    l->boots_busy = true;
+    l->writing = l->boots;
+    l->boots_job = (struct env_job){.run = boots_run, .done = boots_done};
+    submit(l, &l->boots_job);
+}
+
+static bool room_to_start(const struct node_life *l)
+{
+    uint64_t total = 0, left = 0;
+    return l->env->ops->disk_space(l->env, l->quarantine.dir, &total, &left) == 0 &&
+           left >= START_BYTES;
+}
+
+static void cleanup_run(struct env_job *job)
+{
+    struct node_life *l = CONTAINER_OF(job, struct node_life, cleanup.job);
+    struct node_life_cleanup *c = &l->cleanup;
+    struct quarantine *q = &l->quarantine;
+    if (c->bytes == 0) {
+        quarantine_space_trim(q);
+        return;
+    }
+    uint64_t aside = quarantine_bytes(q);
+    if (aside >= c->bytes) {
+        quarantine_space_free(q, c->bytes);
+        return;
+    }
+    if (!c->state_may_go || aside + quarantine_space_of(q, "data") < c->bytes) return;
+    quarantine_space_free(q, aside); /* The next steps need a little space. */
+    if (c->state_in_use) {
+        c->state_must_go = room_to_start(l);
+    } else if (quarantine_set_aside(q, "data") == 0) {
+        quarantine_space_free(q, c->bytes);
+        c->state_must_go = true;
+    }
+}
+
+static void cleanup_done(struct env_job *job)
+{
+    struct node_life *l = CONTAINER_OF(job, struct node_life, cleanup.job);
+    struct node_life_cleanup *c = &l->cleanup;
+    c->busy = false;
+    if (!c->state_must_go) return;
+    if (!c->state_in_use) {
+        quarantine_mark(&l->quarantine, QUARANTINE_DIFFERS ": deleted to fit a checkpoint\n");
+        return;
+    }
+    LOG_CODE(WRN, LOG_DISK_FULL,
+             "The disk has no space for a checkpoint beside the outdated state in %s/data. The "
+             "node restarts and deletes that state first",
+             l->quarantine.dir);
+    node_life_unfit(l, c->group, "it makes way for a checkpoint\n");
+}
+
+void node_life_make_room(struct node_life *l, struct group *g, uint64_t bytes)
+{
+    if (l->cleanup.busy) return; /* The next offer of the checkpoint asks again. */
+    l->cleanup = (struct node_life_cleanup){.job = {.run = cleanup_run, .done = cleanup_done},
+                                            .busy = true,
+                                            .due.ns = env_mono(l->env).ns + TRIM_NS,
+                                            .bytes = bytes,
+                                            .state_may_go = may_refill(l),
+                                            .state_in_use = l->phase != PHASE_AWAITING_CHECKPOINT,
+                                            .group = g};
+    submit(l, &l->cleanup.job);
+}
+
+void node_life_trim(struct node_life *l)
+{
+    if (l->phase == PHASE_SERVING) node_life_make_room(l, NULL, 0);
+}
+
+/* ---- while the node runs ---- */
+
+/* Nodes that a salvage left out meet the salvaged one as soon as they start. */
 static bool at_work(const struct node_life *l, const struct group *g)
 {
     return group_leader(g) != 0 && env_mono(l->env).ns - l->opened.ns >= AT_WORK_NS;
@@ -182,15 +358,31 @@ void node_life_left(struct node_life *l, struct group *g, node_id peer)
     if (at_work(l, g)) {
         if (!l->refusal_logged && peer != 0)
             LOG_CODE(ERR, LOG_MEMBER,
-                     "a member was made a cluster of its own while this one works: it is refused; "
-                     "empty its store folder and start it again");
+                     "A member was made a cluster of its own by `gannet salvage` while this "
+                     "cluster works, and is refused. Empty its store folder and start it again");
         l->refusal_logged = true;
         return;
     }
-    LOG_CODE(ERR, LOG_MEMBER, "%s: its data of before is set aside, and it joins anew",
-             peer == 0 ? "this node's store was put back from an older copy"
-                       : "the cluster was recovered without this node");
+    LOG_CODE(ERR, LOG_MEMBER, "%s. The node quarantines its store and joins as a new member",
+             peer == 0 ? "This node's store was put back from an older copy"
+                       : "A peer reports that the cluster was recovered without this node");
     if (quarantine_give_up(&l->quarantine) == 0) l->restart(l->ctx);
+}
+
+void node_life_count_reused(struct node_life *l, uint64_t count)
+{
+    LOG_CODE(
+        WRN, LOG_ROLLED_BACK,
+        "The cluster knows a start of this node that the store in %s has forgotten: the volume was "
+        "probably restored from a snapshot. The node has caught up, and restarts once",
+        l->quarantine.dir);
+    node_life_close(l); /* An older write of the file must not follow this one. */
+    l->boots.count = count;
+    int rc = boots_store(l->env, l->quarantine.dir, &l->boots);
+    if (rc != 0)
+        FATAL(EXIT_DISK, "Cannot write %s/boots: %s. Check the volume, then start the node again",
+              l->quarantine.dir, err_text(rc));
+    if (l->restart != NULL) l->restart(l->ctx);
 }
 
 void node_life_unfit(struct node_life *l, struct group *g, const char *reason)
@@ -199,11 +391,6 @@ void node_life_unfit(struct node_life *l, struct group *g, const char *reason)
     enter(l, PHASE_STATE_UNFIT);
     l->unfit_reason = reason;
     node_life_give_up(l, g);
-}
-
-void node_life_stop(struct node_life *l)
-{
-    enter(l, PHASE_STOPPING);
 }
 
 void node_life_give_up(struct node_life *l, struct group *g)
@@ -217,93 +404,53 @@ void node_life_give_up(struct node_life *l, struct group *g)
     l->restart(l->ctx);
 }
 
-static bool room_to_start(const struct node_life *l)
-{
-    uint64_t total = 0, left = 0;
-    return l->env->ops->disk_space(l->env, l->quarantine.dir, &total, &left) == 0 &&
-           left >= START_BYTES;
-}
-
-bool node_life_make_room(struct node_life *l, uint64_t bytes)
-{
-    struct quarantine *q = &l->quarantine;
-    uint64_t aside = quarantine_bytes(q);
-    if (aside >= bytes) {
-        quarantine_make_room(q, bytes);
-        return false;
-    }
-    if (!may_refill(l) || aside + quarantine_bytes_of(q, "data") < bytes) return false;
-    quarantine_make_room(q, aside); /* what follows takes some */
-    if (l->phase != PHASE_AWAITING_CHECKPOINT) return room_to_start(l);
-    if (quarantine_set_aside(q, "data") != 0) return false;
-    quarantine_make_room(q, bytes);
-    quarantine_mark(q, QUARANTINE_DIFFERS ": it has made way for a copy\n"); /* now there is room */
-    return false;
-}
-
-static void write_run(struct env_job *job)
-{
-    struct node_life *l = CONTAINER_OF(job, struct node_life, job);
-    int rc = boots_store(l->env, l->quarantine.dir, &l->writing);
-    if (rc != 0) LOG(WRN, "%s/boots: %s", l->quarantine.dir, err_text(rc));
-}
-static void write_done(struct env_job *job)
-{
-    CONTAINER_OF(job, struct node_life, job)->busy = false;
-}
-
-static void write_boots(struct node_life *l)
-{
-    if (l->busy) return; /* the next look sees it */
-    if (l->worker == NULL) l->worker = l->env->ops->worker_new(l->env, "boots");
-    l->busy = true;
-    l->writing = l->boots;
-    l->job = (struct env_job){.run = write_run, .done = write_done};
-    env_submit(l->env, l->worker, &l->job);
-}
-
 void node_life_joining(struct node_life *l)
 {
+    if (l->phase == PHASE_AWAITING_PEER) {
+        int rc = quarantine_give_up(&l->quarantine);
+        if (rc != 0)
+            FATAL(EXIT_DISK,
+                  "Cannot quarantine the store in %s: %s. Check the volume, then start the node "
+                  "again",
+                  l->quarantine.dir, err_text(rc));
+        l->restart(l->ctx);
+        return;
+    }
     if (l->boots.members > 1) return;
-    l->boots.members = 2; /* how many is seen when it is one of them */
+    l->boots.members = 2; /* The exact number is known once it is a member. */
     write_boots(l);
 }
 
-/* Nobody has a whole state, or nobody is there. */
-static void try_again(struct node_life *l)
+void node_life_repaired(struct node_life *l)
 {
-    LOG_CODE(ERR, LOG_CORRUPT,
-             "no other node gives this one its state: the damaged one is tried again");
-    quarantine_unmark(&l->quarantine);
+    enter(l, PHASE_SERVING);
+}
+
+static void restart_as(struct node_life *l, enum quarantine_removal removal)
+{
+    if (l->restart == NULL) return;
+    int rc = quarantine_mark_removed(&l->quarantine, removal);
+    if (rc != 0)
+        FATAL(EXIT_DISK, "Cannot write %s/removed: %s. Check the volume, then start the node again",
+              l->quarantine.dir, err_text(rc));
     l->restart(l->ctx);
 }
 
-/* As long as it runs a group its clients wait for that in vain. */
-static void leave(struct node_life *l)
+/* A running node that an operator removed stays out for as long as the routes are unchanged. */
+void node_life_invited(struct node_life *l, bool named_again)
 {
-    int rc = l->restart == NULL ? 0 : quarantine_mark_removed(&l->quarantine);
-    if (rc != 0) LOG(ERR, "%s can't be marked as removed: %s", l->quarantine.dir, err_text(rc));
-    if (rc == 0 && l->restart != NULL) l->restart(l->ctx);
+    if (l->phase != PHASE_REMOVED) return;
+    if (l->quarantine.removal == REMOVAL_WHILE_UP && !named_again) return;
+    LOG(INF, "The leader's routes name this node again; restarting to rejoin the cluster");
+    restart_as(l, REMOVAL_REVOKED);
 }
 
-bool node_life_removed(struct env *env, const char *store_dir)
-{
-    struct quarantine q;
-    quarantine_init(&q, env, store_dir);
-    if (!quarantine_removed(&q)) return false;
-    LOG_CODE(ERR, LOG_MEMBER,
-             "this node was removed from its cluster: its clients reach JetStream through the "
-             "others. It joins again when %s is emptied",
-             q.dir);
-    return true;
-}
-
-/* settled: a standby counts, too, if it will stay one. */
-static void look_whether_joined(struct node_life *l, const struct group *g, node_id self, bool settled)
+/* With `settled`, a standby that will stay one counts, too. */
+static void check_joined(struct node_life *l, const struct group *g, node_id self, bool settled)
 {
     struct group_member members[LIMIT_VOTERS * 2];
-    size_t count =
-        l->phase == PHASE_REJOINING ? group_members(g, members, ARRAY_COUNT(members)) : 0;
+    if (l->phase != PHASE_REJOINING) return;
+    size_t count = group_members(g, members, ARRAY_COUNT(members));
     for (size_t i = 0; i < count; i++) {
         if (members[i].id != self || members[i].waits || !(members[i].voter || settled)) continue;
         quarantine_joined(&l->quarantine);
@@ -313,31 +460,56 @@ static void look_whether_joined(struct node_life *l, const struct group *g, node
 
 void node_life_passed(struct node_life *l, const struct group *g, node_id self)
 {
-    look_whether_joined(l, g, self, false);
+    check_joined(l, g, self, false);
 }
 
-void node_life_look(struct node_life *l, struct group *g, node_id self, log_index flushed)
+/* Corruption is often confined to a few blocks, and to different ones on each node. */
+static void check_unoffered(struct node_life *l, const struct group *g)
 {
-    if (group_removed(g) != 0) {
-        leave(l);
-        return;
-    }
+    if (l->phase != PHASE_AWAITING_CHECKPOINT || l->quarantine.damage == DAMAGE_DIFFERS) return;
+    bool unopened = l->quarantine.damage == DAMAGE_UNPROVEN; /* A retry rarely helps then. */
+    uint64_t limit_ns = group_peers_are_stateless(g) && !unopened ? STATELESS_NS : UNOFFERED_NS;
+    if (group_unoffered_ns(g) <= limit_ns || l->cleanup.busy) return;
+    if (quarantine_space_of(&l->quarantine, "data") == 0) return;
+    LOG_CODE(ERR, LOG_STORE_CORRUPT,
+             "No peer offers a checkpoint. This node restarts with its own state and repairs "
+             "single blocks from its peers; start any node that is down");
+    quarantine_mark(&l->quarantine, QUARANTINE_REPAIR "\n");
+    l->restart(l->ctx);
+}
+
+static void check_boots(struct node_life *l, const struct group *g, node_id self, log_index flushed)
+{
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = group_members(g, members, ARRAY_COUNT(members));
-    node_life_give_up(l, g);
-    look_whether_joined(l, g, self, true);
-    if (l->phase == PHASE_AWAITING_CHECKPOINT && group_unoffered_ns(g) > ALONE_NS &&
-        !quarantine_differs(&l->quarantine) && quarantine_bytes_of(&l->quarantine, "data") != 0) {
-        try_again(l);
+    if (count != 0) l->boots.members = boots_holders(members, count, self);
+    if (l->phase != PHASE_AWAITING_CHECKPOINT) l->boots.flushed = boots_flushed(flushed);
+    guard(l);
+    bool written = l->writing.members == l->boots.members && l->writing.flushed == l->boots.flushed;
+    if (!written) write_boots(l);
+}
+
+void node_life_check(struct node_life *l, struct group *g, node_id self, log_index flushed)
+{
+    if (l->phase == PHASE_AWAITING_PEER) return;
+    if (group_removed(g) != 0) {
+        /* Not at the first check: the client that removed this node may still await its answer. */
+        if (++l->removed_checks < 2 && group_leader_seen(g)) return;
+        restart_as(l, group_leader_seen(g) ? REMOVAL_WHILE_UP : REMOVAL_WHILE_DOWN);
         return;
     }
-    uint32_t holders = count == 0 ? l->boots.members : boots_holders(members, count, self);
-    flushed = l->phase == PHASE_AWAITING_CHECKPOINT ? l->boots.flushed : boots_flushed(flushed);
-    l->boots.members = holders;
-    l->boots.flushed = flushed;
-    guard(l);
-    bool written = l->writing.members == holders && l->writing.flushed == flushed;
-    if (!written) write_boots(l);
+    node_life_give_up(l, g);
+    check_joined(l, g, self, true);
+    check_unoffered(l, g);
+    check_boots(l, g, self, flushed);
+    /* What a single node has quarantined came from a salvage, and goes only when space is low. */
+    bool trim_due = env_mono(l->env).ns >= l->cleanup.due.ns;
+    if (trim_due && has_copies(l) && group_leader(g) != 0) node_life_trim(l);
+}
+
+void node_life_stop(struct node_life *l)
+{
+    enter(l, PHASE_STOPPING);
 }
 
 void node_life_close(struct node_life *l)

@@ -1,75 +1,99 @@
-/* node_life.h - what became of this node's disk, and how it goes on with it.
+/* node_life.h - decides a node's recovery phase (raft/phase.h), at its start and while it runs.
  *
- *   whole                 as it is
- *   the state is damaged  the log is there, and with it the vote: the node stays the member that it
- *                         was, and a peer's copy of the state is fetched beside the damaged one. Only
- *                         when that is here does the damaged one go aside. So any number of nodes may
- *                         heal at once, and none of it ever costs the others their majority
- *   the log is damaged    what this node promised is forgotten, and its vote is gone whatever is done
- *                         now: all is moved aside, and it joins as somebody new, who was empty
- *   nobody has a copy     nothing is changed; the log says what can be done
+ *   a call fails          The node exits with the cause. Nothing is marked or moved.
+ *   the state is corrupt  The log holds the votes, so the node stays the member that it was. It
+ *                         fetches a checkpoint, and only then quarantines the old state. Any number
+ *                         of nodes may do this at once without costing the cluster its majority.
+ *   the log is corrupt    The node's votes are lost. Once a peer with data is connected, it
+ *                         quarantines the whole store and joins as a new member.
+ *   there is no copy      Nothing is changed; the log says what an operator can do.
  *
- * A state that differs from the others' is treated as a damaged one. A damaged state that nobody replaces for a minute is tried again: damage is often a small part, and
- * is noticed each time that it is met. Thread: the loop. Source: design.md 3.5, quarantine.h. */
+ * A state that differs from the majority's counts as corrupt. Thread: loop. */
 #pragma once
 
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
+#include "raft/group.h"
 
 struct node_life {
+    /* Set by the owner. */
     struct env *env;
-    bool clustered, peers;       /* others are configured: they may have what is here */
-    void (*restart)(void *ctx);  /* of the process; NULL: it can't, and fetches no state */
+    bool clustered;
+    bool peers;                 /* Routes are configured, so other nodes may have the data. */
+    void (*restart)(void *ctx); /* Restarts the process. NULL: not possible. */
     void *ctx;
+
+    enum node_phase phase;
     struct quarantine quarantine;
     struct boots boots;
+    bool rejoin; /* The node was removed, and has been invited back. */
     struct mono opened;
-    enum node_phase phase;
-    const char *unfit_reason;  /* In PHASE_STATE_UNFIT: the text for the mark. */
-    bool refusal_logged;       /* It has logged that it refuses a salvaged member. */
-    struct env_worker *worker; /* writes boots */
-    struct env_job job;
+    const char *unfit_reason; /* In PHASE_STATE_UNFIT: the text for the mark. */
+    bool refusal_logged;      /* It has logged that it refuses a salvaged member. */
+    unsigned removed_checks;  /* Checks at which the group has reported this node's removal. */
+
+    struct env_worker *worker; /* Writes `boots` and deletes quarantined stores. */
+    struct env_job boots_job;
     struct boots writing;
-    bool busy;
+    bool boots_busy;
+    struct node_life_cleanup {
+        struct env_job job;
+        bool busy;
+        struct mono due;
+        uint64_t bytes;     /* Space that a checkpoint needs; 0: only trim. */
+        bool state_may_go;  /* The state may make way for the checkpoint. */
+        bool state_in_use;  /* It has to be given up first. */
+        bool state_must_go; /* The result. */
+        struct group *group;
+    } cleanup;
 };
 
-/* Opens the store by o's calls, as often as it takes. open takes the state from
- * node_life_state_dir, and sets *state_failed if the error came from the state, not the log. */
+/* The calls by which node_life_open opens the store, as often as it takes. */
 struct node_life_store {
+    /* Opens the store in node_life_dir. Sets *state_failed if an error came from the state. */
     int (*open)(void *ctx, bool *state_failed);
-    void (*close)(void *ctx); /* whatever open left */
+    bool (*is_empty)(void *ctx); /* The open log has never held an entry. */
+    void (*close)(void *ctx);    /* Closes whatever `open` left open. */
     void *ctx;
 };
-/* env, clustered, peers, restart and ctx are set. E_CORRUPT: this node can't go on; it was said why. */
+
+/* Opens the store, except in PHASE_REMOVED. Errors are logged. E_CORRUPT: there is no copy to heal
+ * from. E_FOREIGN: the folder holds another program's data. */
 NODISCARD int
 node_life_open(struct node_life *l, const char *store_dir, const struct node_life_store *o);
-const char *node_life_state_dir(const struct node_life *l); /* a name in the quarantine's dir */
-/* E_FOREIGN, with a line: something lies in the folder that isn't ours. */
-NODISCARD int node_life_look_whose(const struct node_life *l);
-/* The cluster removed the node that has this store: until the folder is emptied it does as one without
- * JetStream. */
-bool node_life_removed(struct env *env, const char *store_dir);
-/* Every ten seconds. flushed: the state is durable so far. A node that was removed starts again. */
-void node_life_look(struct node_life *l, struct group *g, node_id self, log_index flushed);
-/* An entry was applied that may have given this node its vote: its log counts from then on. */
+/* Writes the folder that holds the log in this phase; returns the name of the state's folder in it.
+ */
+const char *node_life_dir(const struct node_life *l, char out[QUARANTINE_PATH_BYTES]);
+
+/* Call it every second. `flushed` is the entry up to which the state is durable. */
+void node_life_check(struct node_life *l, struct group *g, node_id self, log_index flushed);
+/* Notes that a membership entry or barrier was applied, which may have given this node its vote. */
 void node_life_passed(struct node_life *l, const struct group *g, node_id self);
+/* Notes that this node has no data and has met a peer that has. */
+void node_life_joining(struct node_life *l);
+/* Ends PHASE_REPAIRING. */
+void node_life_repaired(struct node_life *l);
+/* Takes the leader's invitation (cluster/known_nodes.h). */
+void node_life_invited(struct node_life *l, bool named_again);
 /* Enters PHASE_STATE_UNFIT, unless the node is past using its state anyway. */
 void node_life_unfit(struct node_life *l, struct group *g, const char *reason);
 /* In PHASE_STATE_UNFIT: hands leadership over, or restarts if another node leads. Call it when
  * leadership changes. */
 void node_life_give_up(struct node_life *l, struct group *g);
-/* The cluster of that peer was recovered after ours lost most of its members (raft/salvage.h). When it was
- * one of them, this node was given up: its store goes aside, and it joins as somebody new. But a cluster
- * that is at work for a while was given up by mistake, and gives way to nobody.
- * peer 0: our store is an older copy of what it was, so it forgot promises, and goes aside as well. */
+/* Quarantines the store and restarts, because `peer` was salvaged without this node
+ * (raft/salvage.h) or, if peer is 0, because peers know of later starts of this store. A cluster
+ * that has been working for a while refuses instead. */
 void node_life_left(struct node_life *l, struct group *g, node_id peer);
-/* A peer's copy of the state needs so many bytes more. Deletes what is set aside, and then the state
- * that the copy replaces; nothing, unless that is enough. The log stays, and with it the vote.
- * True: the state is in use, and must be given up first. */
-bool node_life_make_room(struct node_life *l, uint64_t bytes);
-/* It is empty, and others have the data that it will get. At its next start it knows that. */
-void node_life_joining(struct node_life *l);
+/* Frees `bytes` for a checkpoint in the background: deletes quarantined stores, then the state that
+ * the checkpoint replaces. Deletes nothing unless that is enough. The log always stays. */
+void node_life_make_room(struct node_life *l, struct group *g, uint64_t bytes);
+/* Deletes surplus quarantined stores in the background. */
+void node_life_trim(struct node_life *l);
+/* Notes that the replicated state knows a start of this node with the given count, which is not
+ * lower than the current one. Restarts with a higher count. */
+void node_life_count_reused(struct node_life *l, uint64_t count);
+
 /* Enters PHASE_STOPPING. */
 void node_life_stop(struct node_life *l);
-/* Waits for what is being written. */
+/* Waits for the worker. */
 void node_life_close(struct node_life *l);

@@ -1,215 +1,207 @@
+/* quarantine.c - see quarantine.h. */
 #include "cluster/recovery/quarantine.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/cluster_codes.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
-#include "store/base/names.h"
 
-#define MARK "damaged"
+#define DAMAGED "damaged"
 #define EMPTIED "emptied"
 #define REMOVED "removed"
-#define FAILING "failing"
+#define FAILING "failing" /* Earlier versions counted I/O errors in it. */
+#define RESTORING "restoring"
+#define CONFIRMED "confirmed"
 #define ASIDE "damaged-"
-#define REFILL "refill"
-#define PATH_BYTES (QUARANTINE_DIR_BYTES + 600)
-#define FREE_SHARE 4 /* set aside is kept while so much of the disk is free */
-#define ROOM_SHARE 64 /* below that a write may have failed for want of room */
-#define FAILS 3
-#define FAILS_FOR_NS (60 * NS_PER_S)
-#define FAILS_WITHIN_NS (3600 * NS_PER_S)
+#define TEXT_BYTES 1100
 
-/* False: too long for any path of ours; out is empty then. */
-static bool path_in(const char *dir, const char *name, char *out, size_t bytes)
+static const char *const removal_texts[] = {
+    [REMOVAL_WHILE_DOWN] = "removed while down\n",
+    [REMOVAL_WHILE_UP] = "removed by command\n",
+    [REMOVAL_REVOKED] = "invited back\n",
+};
+
+bool quarantine_path(const char *dir, const char *name, char out[QUARANTINE_PATH_BYTES])
 {
-    size_t dir_bytes = strlen(dir), name_bytes = strlen(name);
+    int bytes = snprintf(out, QUARANTINE_PATH_BYTES, "%s/%s", dir, name);
+    if (bytes < QUARANTINE_PATH_BYTES) return true;
     out[0] = 0;
-    if (dir_bytes + name_bytes + 2 > bytes) return false;
-    memcpy(out, dir, dir_bytes);
-    out[dir_bytes] = '/';
-    memcpy(out + dir_bytes + 1, name, name_bytes + 1);
-    return true;
+    return false;
 }
 
-static bool is_aside(const char *name)
+static bool starts_with(const char *text, const char *start)
 {
-    return strncmp(name, ASIDE, strlen(ASIDE)) == 0;
+    return strncmp(text, start, strlen(start)) == 0;
 }
 
 void quarantine_init(struct quarantine *q, struct env *env, const char *store_dir)
 {
     *q = (struct quarantine){.env = env};
-    CHECK(path_in(store_dir, "jetstream", q->dir, sizeof q->dir));
+    CHECK(snprintf(q->dir, sizeof q->dir, "%s/jetstream", store_dir) < (int)sizeof q->dir);
 }
 
 bool quarantine_knows(const char *name)
 {
-    static const char *const names[] = {MARK, EMPTIED, REMOVED, FAILING, REFILL, QUARANTINE_BACKUP};
+    static const char *const names[] = {DAMAGED,
+                                        EMPTIED,
+                                        REMOVED,
+                                        FAILING,
+                                        RESTORING,
+                                        QUARANTINE_REFILL,
+                                        QUARANTINE_STANDIN,
+                                        QUARANTINE_BACKUP};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (strcmp(name, names[i]) == 0) return true;
     }
-    return is_aside(name);
+    return starts_with(name, ASIDE);
 }
 
 /* ---- marks ---- */
 
-static int write_mark(const struct quarantine *q, const char *name, const char *text)
+static int write_mark(struct env *env, const char *dir, const char *name, const char *text)
 {
-    struct env *env = q->env;
     struct env_file *file = NULL;
-    char path[PATH_BYTES];
-    path_in(q->dir, name, path, sizeof path);
+    char path[QUARANTINE_PATH_BYTES];
+    quarantine_path(dir, name, path);
     int rc = env->ops->file_open(env, path, ENV_READ | ENV_WRITE | ENV_CREATE, &file);
     if (rc == 0) rc = env->ops->file_truncate(file, 0);
     if (rc == 0) rc = env->ops->file_write(file, 0, text, strlen(text));
     if (rc == 0) rc = env->ops->file_sync(file);
     env->ops->file_close(file);
-    return rc == 0 ? env->ops->dir_sync(env, q->dir) : rc;
+    return rc == 0 ? env->ops->dir_sync(env, dir) : rc;
 }
 
-static int look(const struct quarantine *q, const char *name)
+static int
+read_mark(const struct quarantine *q, const char *name, char text[TEXT_BYTES], bool *there)
 {
     struct env_file *file = NULL;
-    char path[PATH_BYTES];
-    path_in(q->dir, name, path, sizeof path);
+    char path[QUARANTINE_PATH_BYTES];
+    size_t got = 0;
+    quarantine_path(q->dir, name, path);
     int rc = q->env->ops->file_open(q->env, path, ENV_READ, &file);
+    if (rc == 0) rc = q->env->ops->file_read(file, 0, text, TEXT_BYTES - 1, &got);
     q->env->ops->file_close(file);
-    return rc;
-}
-
-static bool has_mark(const struct quarantine *q, const char *name)
-{
-    return look(q, name) != E_NOTFOUND;
+    text[got] = 0;
+    *there = rc == 0;
+    return rc == E_NOTFOUND ? 0 : rc;
 }
 
 static void drop_mark(struct quarantine *q, const char *name)
 {
-    char path[PATH_BYTES];
-    path_in(q->dir, name, path, sizeof path);
+    char path[QUARANTINE_PATH_BYTES];
+    quarantine_path(q->dir, name, path);
     int rc = q->env->ops->unlink(q->env, path);
     if (rc == 0) rc = q->env->ops->dir_sync(q->env, q->dir);
-    if (rc != 0 && rc != E_NOTFOUND) LOG(ERR, "%s can't be deleted: %s", path, err_text(rc));
+    if (rc == 0 || rc == E_NOTFOUND) return;
+    LOG_CODE(ERR, LOG_FILE_FAILED,
+             "Cannot delete %s: %s. The next start tries again; check the volume", path,
+             err_text(rc));
+}
+
+static enum quarantine_damage damage_of(const char *text)
+{
+    if (starts_with(text, QUARANTINE_DIFFERS)) return DAMAGE_DIFFERS;
+    if (starts_with(text, QUARANTINE_REPAIR)) return DAMAGE_REPAIR;
+    bool failed_call =
+        strstr(text, err_text(E_IO)) != NULL || strstr(text, err_text(E_DENIED)) != NULL;
+    return failed_call || starts_with(text, QUARANTINE_UNOPENED) ? DAMAGE_UNPROVEN : DAMAGE_FOUND;
+}
+
+/* Earlier versions did not record how a node was removed. */
+static enum quarantine_removal removal_of(const char *text)
+{
+    if (strcmp(text, removal_texts[REMOVAL_REVOKED]) == 0) return REMOVAL_REVOKED;
+    return strcmp(text, removal_texts[REMOVAL_WHILE_UP]) == 0 ? REMOVAL_WHILE_UP
+                                                              : REMOVAL_WHILE_DOWN;
+}
+
+int quarantine_load(struct quarantine *q)
+{
+    char text[TEXT_BYTES];
+    bool there = false;
+    int rc = read_mark(q, DAMAGED, text, &there);
+    if (rc != 0) return rc;
+    q->damage = there ? damage_of(text) : DAMAGE_NONE;
+    rc = read_mark(q, REMOVED, text, &there);
+    if (rc != 0) return rc;
+    q->removal = there ? removal_of(text) : REMOVAL_NONE;
+    return read_mark(q, EMPTIED, text, &q->emptied);
 }
 
 void quarantine_mark(struct quarantine *q, const char *why)
 {
-    int rc = write_mark(q, MARK, why);
-    if (rc != 0) LOG(ERR, "%s can't be marked as damaged: %s", q->dir, err_text(rc));
+    int rc = write_mark(q->env, q->dir, DAMAGED, why);
+    q->damage = damage_of(why);
+    if (rc == 0) return;
+    LOG_CODE(ERR, LOG_FILE_FAILED,
+             "Cannot write %s/" DAMAGED
+             ": %s. The next start will meet the corruption again; check the volume",
+             q->dir, err_text(rc));
 }
 
-bool quarantine_marked(const struct quarantine *q)
+int quarantine_mark_removed(struct quarantine *q, enum quarantine_removal how)
 {
-    return look(q, MARK) == 0; /* what can't be looked at moves no store */
-}
-
-bool quarantine_differs(const struct quarantine *q)
-{
-    struct env_file *file = NULL;
-    char path[PATH_BYTES], why[sizeof QUARANTINE_DIFFERS - 1];
-    size_t got = 0;
-    path_in(q->dir, MARK, path, sizeof path);
-    int rc = q->env->ops->file_open(q->env, path, ENV_READ, &file);
-    if (rc == 0) rc = q->env->ops->file_read(file, 0, why, sizeof why, &got);
-    q->env->ops->file_close(file);
-    return rc == 0 && got == sizeof why && memcmp(why, QUARANTINE_DIFFERS, got) == 0;
+    CHECK(how != REMOVAL_NONE);
+    int rc = write_mark(q->env, q->dir, REMOVED, removal_texts[how]);
+    if (rc == 0) q->removal = how;
+    return rc;
 }
 
 void quarantine_unmark(struct quarantine *q)
 {
-    drop_mark(q, MARK);
+    drop_mark(q, DAMAGED);
+    q->damage = DAMAGE_NONE;
+    quarantine_unmark_removed(q);
+}
+
+void quarantine_unmark_removed(struct quarantine *q)
+{
     drop_mark(q, REMOVED);
-}
-
-int quarantine_mark_removed(struct quarantine *q)
-{
-    return write_mark(q, REMOVED, "see quarantine.h\n");
-}
-
-bool quarantine_removed(const struct quarantine *q)
-{
-    return look(q, REMOVED) == 0;
-}
-
-bool quarantine_emptied(const struct quarantine *q)
-{
-    return has_mark(q, EMPTIED);
+    q->removal = REMOVAL_NONE;
 }
 
 void quarantine_joined(struct quarantine *q)
 {
-    if (!quarantine_emptied(q)) return;
     drop_mark(q, EMPTIED);
-    quarantine_trim(q);
+    q->emptied = false;
 }
 
-/* ---- a disk that fails ---- */
-
-struct failing {
-    uint64_t first_ns, last_ns, count;
-};
-
-static int count_failure(struct quarantine *q, struct failing *f)
-{
-    struct env *env = q->env;
-    struct env_file *file = NULL;
-    char path[PATH_BYTES];
-    size_t got = 0;
-    uint64_t now_ns = (uint64_t)env_wall_ns(env);
-    path_in(q->dir, FAILING, path, sizeof path);
-    int rc = env->ops->file_open(env, path, ENV_READ | ENV_WRITE | ENV_CREATE, &file);
-    if (rc == 0) rc = env->ops->file_read(file, 0, f, sizeof *f, &got);
-    if (got != sizeof *f || now_ns - f->last_ns > FAILS_WITHIN_NS)
-        *f = (struct failing){.first_ns = now_ns};
-    f->last_ns = now_ns;
-    f->count++;
-    if (rc == 0) rc = env->ops->file_write(file, 0, f, sizeof *f);
-    if (rc == 0) rc = env->ops->file_sync(file);
-    env->ops->file_close(file);
-    return rc;
-}
-
-bool quarantine_disk_failed(struct quarantine *q)
-{
-    struct failing f = {0};
-    uint64_t total = 0, left = 0;
-    int rc = q->env->ops->disk_space(q->env, q->dir, &total, &left);
-    if (rc != 0 || left < total / ROOM_SHARE || count_failure(q, &f) != 0) return false;
-    if (f.count < FAILS || f.last_ns - f.first_ns < FAILS_FOR_NS) return false;
-    drop_mark(q, FAILING);
-    LOG_CODE(ERR, LOG_DISK, "%s: the disk fails again and again: what it holds counts as damaged",
-             q->dir);
-    return true;
-}
-
-/* ---- damage while it runs ---- */
+/* ---- corruption that a running node meets ---- */
 
 void quarantine_refuse(const struct quarantine *q)
 {
     const char *end = strrchr(q->dir, '/');
     LOG_CODE(
-        ERR, LOG_CORRUPT,
-        "%s is damaged, the lines before say where, and no other node has a copy: nothing was "
-        "changed. Restore a backup, or let `gannet salvage --store %.*s` save what is readable",
+        ERR, LOG_STORE_CORRUPT,
+        "The store in %s is corrupt (see the lines above), and no other node has a copy: nothing "
+        "was "
+        "changed. Restore a backup, or run `gannet salvage --store %.*s` to save what is readable",
         q->dir, (int)(end - q->dir), q->dir);
 }
 
 static void on_fatal(void *ctx, enum exit_reason reason, const char *what)
 {
     struct quarantine *q = ctx;
-    bool fails = reason == EXIT_DISK && q->copies && quarantine_disk_failed(q);
-    if (reason != EXIT_CORRUPT && !fails) return;
+    if (reason != EXIT_CORRUPT) return;
     if (!q->copies) {
         quarantine_refuse(q);
         return;
     }
-    quarantine_mark(q, what); /* else the next start meets the same, for ever */
-    if (quarantine_emptied(q)) { /* damaged twice in a row: a supervisor knows how long to wait */
-        LOG_CODE(ERR, LOG_CORRUPT, "this node ends while it is filled by the others: see above");
+    quarantine_mark(q, what);
+    if (q->emptied) { /* The second time in a row: a supervisor knows how long to back off. */
+        LOG_CODE(ERR, LOG_STORE_CORRUPT,
+                 "The store in %s became corrupt again while it was being refilled. The node "
+                 "exits; check the disk, then start it again",
+                 q->dir);
         return;
     }
-    LOG_CODE(ERR, LOG_CORRUPT, "this node starts again, and heals from the others");
+    LOG_CODE(ERR, LOG_STORE_CORRUPT,
+             "The store in %s is corrupt. This node restarts and repairs itself from its peers; "
+             "check the disk",
+             q->dir);
     if (q->restart != NULL) q->restart(q->ctx);
 }
 
@@ -223,7 +215,27 @@ void quarantine_unguard(void)
     check_on_fatal(NULL, NULL);
 }
 
-/* ---- aside ---- */
+/* ---- moving aside ---- */
+
+static int probe(struct env *env, const char *dir, const char *name)
+{
+    struct env_file *file = NULL;
+    char path[QUARANTINE_PATH_BYTES];
+    quarantine_path(dir, name, path);
+    int rc = env->ops->file_open(env, path, ENV_READ, &file);
+    env->ops->file_close(file);
+    return rc;
+}
+
+bool quarantine_marked(const struct quarantine *q)
+{
+    return probe(q->env, q->dir, DAMAGED) == 0;
+}
+
+static bool may_exist(const struct quarantine *q, const char *name)
+{
+    return probe(q->env, q->dir, name) != E_NOTFOUND;
+}
 
 /* YYYYMMDDThhmmss, in UTC, and a letter when there is one already: ordered as time is. */
 static void aside_name(struct quarantine *q, char *out, size_t bytes)
@@ -238,23 +250,43 @@ static void aside_name(struct quarantine *q, char *out, size_t bytes)
                  (long long)month, (long long)(doy - (153 * mp + 2) / 5 + 1),
                  (long long)(s % 86400 / 3600), (long long)(s % 3600 / 60), (long long)(s % 60),
                  letter);
-        if (!has_mark(q, out)) return;
+        if (!may_exist(q, out)) return;
     }
+}
+
+static int
+move_entries(struct env *env, const struct names *entries, const char *from, const char *to)
+{
+    char source[QUARANTINE_PATH_BYTES];
+    char target[QUARANTINE_PATH_BYTES];
+    int rc = 0;
+    for (size_t i = 0; i < entries->count && rc == 0; i++) {
+        quarantine_path(from, entries->at[i], source);
+        quarantine_path(to, entries->at[i], target);
+        rc = env->ops->rename(env, source, target);
+    }
+    if (rc == 0) rc = env->ops->dir_sync(env, to);
+    return rc == 0 ? env->ops->dir_sync(env, from) : rc;
+}
+
+static int make_aside(struct quarantine *q, char to[QUARANTINE_PATH_BYTES])
+{
+    char name[64];
+    aside_name(q, name, sizeof name);
+    quarantine_path(q->dir, name, to);
+    return q->env->ops->mkdir(q->env, to);
 }
 
 int quarantine_set_aside(struct quarantine *q, const char *name)
 {
-    struct env *env = q->env;
-    char dir[64], to[PATH_BYTES], from[PATH_BYTES], into[PATH_BYTES];
-    if (!has_mark(q, name)) return 0;
-    aside_name(q, dir, sizeof dir);
-    path_in(q->dir, dir, to, sizeof to);
-    path_in(q->dir, name, from, sizeof from);
-    path_in(to, name, into, sizeof into);
-    int rc = env->ops->mkdir(env, to);
-    if (rc == 0) rc = env->ops->rename(env, from, into);
-    if (rc == 0) rc = env->ops->dir_sync(env, to);
-    return rc == 0 ? env->ops->dir_sync(env, q->dir) : rc;
+    char to[QUARANTINE_PATH_BYTES];
+    struct names one = {0};
+    if (!may_exist(q, name)) return 0;
+    names_add(&one, name);
+    int rc = make_aside(q, to);
+    if (rc == 0) rc = move_entries(q->env, &one, q->dir, to);
+    names_free(&one);
+    return rc;
 }
 
 void quarantine_note_any(void *ctx, const char *name)
@@ -263,114 +295,53 @@ void quarantine_note_any(void *ctx, const char *name)
     *(bool *)ctx = true;
 }
 
-/* Everything but the marks, what was set aside before, and what a file system puts at its root. */
-static void part_name(void *ctx, const char *name)
+/* Collects the entries that make up the store. */
+static void note_store_entry(void *ctx, const char *name)
 {
     if (!quarantine_knows(name) && strcmp(name, "lost+found") != 0) names_add(ctx, name);
 }
 
+/* `emptied` comes first: half a move must never look like a node that was always empty. `damaged`
+ * makes the next start finish the move. */
 int quarantine_give_up(struct quarantine *q)
 {
-    /* First of all: half a move must never look like a node that was always empty. */
-    int rc = write_mark(q, EMPTIED, "see quarantine.h\n");
-    /* And a move that a crash ends is gone on with: data without its log can't even start. */
-    if (rc == 0 && !quarantine_marked(q)) rc = write_mark(q, MARK, "to be moved aside\n");
+    int rc = write_mark(q->env, q->dir, EMPTIED, "The store was quarantined.\n");
+    if (rc != 0) return rc;
+    q->emptied = true;
+    rc = write_mark(q->env, q->dir, DAMAGED, "The store is to be quarantined.\n");
+    if (rc == 0) q->damage = DAMAGE_FOUND;
     return rc;
 }
 
 int quarantine_move(struct quarantine *q)
 {
     struct env *env = q->env;
-    struct names parts = {0};
-    char name[64], to[PATH_BYTES], from[PATH_BYTES], into[PATH_BYTES];
-    aside_name(q, name, sizeof name);
-    path_in(q->dir, name, to, sizeof to);
+    struct names entries = {0};
+    char to[QUARANTINE_PATH_BYTES];
     int rc = quarantine_give_up(q);
-    if (rc == 0) rc = env->ops->mkdir(env, to);
-    if (rc == 0) rc = env->ops->dir_list(env, q->dir, part_name, &parts);
-    for (size_t i = 0; i < parts.count && rc == 0; i++) {
-        path_in(q->dir, parts.at[i], from, sizeof from);
-        path_in(to, parts.at[i], into, sizeof into);
-        rc = env->ops->rename(env, from, into);
-    }
-    names_free(&parts);
-    if (rc == 0) rc = env->ops->dir_sync(env, to);
-    if (rc == 0) rc = env->ops->dir_sync(env, q->dir);
+    if (rc == 0) rc = make_aside(q, to);
+    if (rc == 0) rc = write_mark(env, to, CONFIRMED, "This store is never put back by itself.\n");
+    if (rc == 0) rc = env->ops->dir_list(env, q->dir, note_store_entry, &entries);
+    if (rc == 0) rc = move_entries(env, &entries, q->dir, to);
+    names_free(&entries);
     if (rc != 0) {
-        LOG(ERR, "%s can't be moved aside: %s", q->dir, err_text(rc));
+        LOG_CODE(
+            ERR, LOG_FILE_FAILED,
+            "Cannot quarantine the store in %s: %s. Check the volume, then start the node again",
+            q->dir, err_text(rc));
         return rc;
     }
-    drop_mark(q, MARK);
-    LOG_CODE(WRN, LOG_CORRUPT,
-             "the damaged store was moved to %s: this node starts empty, under a new identity", to);
+    quarantine_unmark(q);
+    LOG_CODE(WRN, LOG_STORE_CORRUPT,
+             "The unusable store was moved to %s. This node starts empty and joins as a new "
+             "member; keep the others running until it is ready",
+             to);
     return 0;
 }
 
-/* ---- room ---- */
-
-static uint64_t file_bytes(struct env *env, const char *path)
+static void note_aside(void *ctx, const char *name)
 {
-    struct env_file *file = NULL;
-    uint64_t bytes = 0;
-    int rc = env->ops->file_open(env, path, ENV_READ, &file);
-    if (rc == 0) rc = env->ops->file_size(file, &bytes);
-    env->ops->file_close(file);
-    return rc == 0 ? bytes : 0;
-}
-
-/* Adds up what is in the folder, or deletes it: two folders deep are all there are. */
-static uint64_t walk(struct env *env, const char *dir, bool delete)
-{
-    struct names subs = {0};
-    uint64_t bytes = 0;
-    char path[PATH_BYTES], file[PATH_BYTES];
-    (void)env->ops->dir_list(env, dir, names_add, &subs);
-    for (size_t i = 0; i < subs.count; i++) {
-        struct names files = {0};
-        if (!path_in(dir, subs.at[i], path, sizeof path)) continue;
-        if (env->ops->dir_list(env, path, names_add, &files) != 0) bytes += file_bytes(env, path);
-        for (size_t k = 0; k < files.count; k++) {
-            if (!path_in(path, files.at[k], file, sizeof file)) continue;
-            bytes += file_bytes(env, file);
-            if (delete) (void)env->ops->unlink(env, file);
-        }
-        names_free(&files);
-        if (delete) (void)env->ops->unlink(env, path);
-    }
-    names_free(&subs);
-    if (delete) (void)env->ops->unlink(env, dir);
-    return bytes;
-}
-
-static void aside_name_of(void *ctx, const char *name)
-{
-    if (is_aside(name)) names_add(ctx, name);
-}
-
-uint64_t quarantine_bytes_of(const struct quarantine *q, const char *name)
-{
-    char path[PATH_BYTES];
-    return path_in(q->dir, name, path, sizeof path) ? walk(q->env, path, false) : 0;
-}
-
-uint64_t quarantine_bytes(const struct quarantine *q)
-{
-    struct names aside = {0};
-    uint64_t bytes = 0;
-    (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
-    for (size_t i = 0; i < aside.count; i++)
-        bytes += quarantine_bytes_of(q, aside.at[i]);
-    names_free(&aside);
-    return bytes;
-}
-
-size_t quarantine_count(const struct quarantine *q)
-{
-    struct names aside = {0};
-    (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
-    size_t count = aside.count;
-    names_free(&aside);
-    return count;
+    if (starts_with(name, ASIDE)) names_add(ctx, name);
 }
 
 static int by_name(const void *a, const void *b)
@@ -378,30 +349,75 @@ static int by_name(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void delete_oldest(struct quarantine *q, uint64_t bytes, const char *why)
+int quarantine_list(const struct quarantine *q, struct names *out)
+{
+    int rc = q->env->ops->dir_list(q->env, q->dir, note_aside, out);
+    if (out->count > 1) qsort(out->at, out->count, sizeof *out->at, by_name);
+    return rc;
+}
+
+size_t quarantine_count(const struct quarantine *q)
 {
     struct names aside = {0};
-    char path[PATH_BYTES];
-    uint64_t gone = 0;
-    (void)q->env->ops->dir_list(q->env, q->dir, aside_name_of, &aside);
-    if (aside.count > 1) qsort(aside.at, aside.count, sizeof *aside.at, by_name);
-    for (size_t i = 0; i < aside.count && gone < bytes; i++) {
-        if (!path_in(q->dir, aside.at[i], path, sizeof path)) continue;
-        LOG(WRN, "%s: deleting %s", why, path);
-        gone += walk(q->env, path, true);
+    size_t count = quarantine_list(q, &aside) == 0 ? aside.count : 0;
+    names_free(&aside);
+    return count;
+}
+
+/* ---- putting back ---- */
+
+int quarantine_find_unconfirmed(const struct quarantine *q, char name[64], bool *found)
+{
+    struct names aside = {0};
+    char path[QUARANTINE_PATH_BYTES];
+    int rc = quarantine_list(q, &aside);
+    *found = false;
+    for (size_t i = aside.count; rc == 0 && !*found && i-- > 0;) {
+        quarantine_path(q->dir, aside.at[i], path);
+        rc = probe(q->env, path, CONFIRMED);
+        if (rc != E_NOTFOUND) break;
+        rc = probe(q->env, path, "log/meta"); /* Without a log it is only a state. */
+        *found = rc == 0;
+        if (rc == E_NOTFOUND) rc = 0;
+        snprintf(name, 64, "%s", aside.at[i]);
     }
     names_free(&aside);
+    return rc;
 }
 
-void quarantine_make_room(struct quarantine *q, uint64_t bytes)
+int quarantine_restore_finish(struct quarantine *q)
 {
-    delete_oldest(q, bytes, "a peer's copy needs the room");
+    struct names entries = {0};
+    char from[QUARANTINE_PATH_BYTES];
+    quarantine_path(q->dir, RESTORING, from);
+    int rc = q->env->ops->dir_list(q->env, from, names_add, &entries);
+    if (rc == 0 && entries.count != 0) rc = move_entries(q->env, &entries, from, q->dir);
+    if (rc == 0) rc = q->env->ops->unlink(q->env, from);
+    names_free(&entries);
+    return rc == E_NOTFOUND ? 0 : rc;
 }
 
-void quarantine_trim(struct quarantine *q)
+/* The empty store is renamed into the stand-in's folder, which is deleted before each opening. If
+ * it were deleted in place, a crash could leave half a log, which would count as corrupt. */
+int quarantine_restore(struct quarantine *q, const char *name)
 {
-    uint64_t total = 0, left = 0;
-    int rc = q->env->ops->disk_space(q->env, q->dir, &total, &left);
-    if (rc != 0 || left >= total / FREE_SHARE || quarantine_emptied(q)) return;
-    delete_oldest(q, 1, "less than a quarter of the disk is free");
+    struct env *env = q->env;
+    struct names entries = {0};
+    char trash[QUARANTINE_PATH_BYTES];
+    char from[QUARANTINE_PATH_BYTES];
+    char to[QUARANTINE_PATH_BYTES];
+    quarantine_path(q->dir, QUARANTINE_STANDIN, trash);
+    quarantine_path(q->dir, name, from);
+    quarantine_path(q->dir, RESTORING, to);
+    LOG_CODE(WRN, LOG_QUARANTINE,
+             "An earlier version quarantined %s, possibly after a mere I/O error, and this node "
+             "has received no data since. Putting it back to try it again",
+             from);
+    int rc = env->ops->mkdir(env, trash);
+    if (rc == 0) rc = env->ops->dir_list(env, q->dir, note_store_entry, &entries);
+    if (rc == 0) rc = move_entries(env, &entries, q->dir, trash);
+    names_free(&entries);
+    if (rc == 0) rc = env->ops->rename(env, from, to);
+    if (rc == 0) rc = env->ops->dir_sync(env, q->dir);
+    return rc == 0 ? quarantine_restore_finish(q) : rc;
 }

@@ -1,80 +1,109 @@
-/* quarantine.h - the folder a store lies in, when it is damaged: what is moved aside, and what is
- * left.
+/* quarantine.h - the marks in a store's folder, and moving an unusable store aside.
  *
  *   <store_dir>/jetstream/
- *     log/ data/           the store
- *     damaged              the state can't be used, as a process found before it ended; what becomes
- *                          of it: node_life.h
- *     refill/              an empty state, while a copy of a peer's is fetched
- *     failing              how often the disk has failed lately: u64 first, last (wall ns), count
- *     emptied              this node's store was moved aside: it has forgotten what it promised, so
- *                          it may only be added to a cluster, never form one
- *     removed              the cluster has removed this node: what is here counts no more
- *     damaged-<time>/      log, data and the like of before, for whoever wants to look
+ *     log/ data/        the store
+ *     damaged           mark: the state must not be used; its text says why
+ *     emptied           mark: the store was quarantined, and with it this node's votes. The node
+ *                       may be added to a cluster, but never form one
+ *     removed           mark: the cluster has removed this node; its text says how
+ *     refill/           an empty state, while a checkpoint is fetched
+ *     standin/          an empty store, while the real one is corrupt and no peer has data
+ *     restoring/        a quarantined store that is being put back
+ *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
+ * version moved it there, which did so after mere I/O errors, too
  *
- * All within the one folder, which may be a mount point. Nothing here is deleted but what
- * quarantine_trim and quarantine_make_room say. Thread: the loop; quarantine_mark: any. Calls block.
- * Source: design.md 3.5, reliability.md appendix C. */
+ * Everything stays in the one folder, which may be a mount point. Only quarantine_space.h deletes
+ * quarantined data. The calls block. Thread: the loop; quarantine_mark: any. */
 #pragma once
 
 #include <stdbool.h>
 
 #include "store/base/env.h"
+#include "store/base/names.h"
 
 #define QUARANTINE_DIR_BYTES 1024
+#define QUARANTINE_PATH_BYTES (QUARANTINE_DIR_BYTES + 600)
 #define QUARANTINE_BACKUP "last-backup" /* Written by monitoring; never quarantined. */
+#define QUARANTINE_REFILL "refill"
+#define QUARANTINE_STANDIN "standin"
+
+/* How the text of the mark `damaged` may begin. Any other text names corruption that was found. */
+#define QUARANTINE_DIFFERS "differs"
+#define QUARANTINE_REPAIR "repair blocks"
+#define QUARANTINE_UNOPENED "it can't be opened"
+
+enum quarantine_damage {
+    DAMAGE_NONE,
+    DAMAGE_FOUND,    /* The state is corrupt. */
+    DAMAGE_DIFFERS,  /* The state is readable but wrong, and must never be used again. */
+    DAMAGE_REPAIR,   /* No peer has a checkpoint: repair the state's blocks before applying. */
+    DAMAGE_UNPROVEN, /* Opening failed, or an earlier version met an I/O error: try again. */
+};
+
+enum quarantine_removal {
+    REMOVAL_NONE,
+    REMOVAL_WHILE_DOWN,
+    REMOVAL_WHILE_UP, /* By an operator's command. */
+    REMOVAL_REVOKED,  /* The leader has invited this node back. */
+};
 
 struct quarantine {
     struct env *env;
     char dir[QUARANTINE_DIR_BYTES]; /* <store_dir>/jetstream */
-    bool copies;                    /* others have what is here */
-    void (*restart)(
-        void *ctx); /* the process, from its beginning; may return; NULL: a supervisor's */
+    bool copies;                    /* Other nodes have this node's data. */
+    void (*restart)(void *ctx);     /* Restarts the process; may return. NULL: not possible. */
     void *ctx;
+
+    /* The marks, as quarantine_load found them or the calls below left them. */
+    enum quarantine_damage damage;
+    enum quarantine_removal removal;
+    bool emptied;
 };
 
 void quarantine_init(struct quarantine *q, struct env *env, const char *store_dir);
-/* Is an entry of the folder one of these? */
+/* Reads the marks. After an error nothing may be decided about the store. */
+NODISCARD int quarantine_load(struct quarantine *q);
+/* Returns true if an entry of the folder is one of the above, other than log and data. */
 bool quarantine_knows(const char *name);
-/* What can't go on in this process (FATAL, EXIT_CORRUPT) goes on in the next, which finds the mark,
- * when there are copies; else the log says what to do. Not while the store is
- * being filled again: what ends it then isn't this disk's damage. q must stay where it is. */
+/* Writes dir/name to out. Returns false, and leaves it empty, if that is too long. */
+bool quarantine_path(const char *dir, const char *name, char out[QUARANTINE_PATH_BYTES]);
+
+/* Makes FATAL(EXIT_CORRUPT) leave the mark `damaged` and restart the process, if there are copies;
+ * otherwise it logs what an operator can do. q must stay where it is. */
 void quarantine_guard(struct quarantine *q);
 void quarantine_unguard(void);
-/* The disk failed, and with it this process. True: for the third time within the hour, and for longer
- * than a minute: what fails won't pass, and is treated as damage. Then bytes that can't be read are
- * fetched onto other places of the disk. A volume that is away altogether can't be marked, so that
- * nothing is given up for it; nor is anything for want of room. */
-bool quarantine_disk_failed(struct quarantine *q);
-/* This is the only copy: says so, and what can be done. */
+/* Logs that the store is corrupt and is the only copy. */
 void quarantine_refuse(const struct quarantine *q);
-/* The store is damaged: what the next start finds. Failing to write it is logged, not more. */
-void quarantine_mark(struct quarantine *q, const char *why);
+
+/* Returns true if the mark `damaged` is on disk. For tools, which do not load the marks. */
 bool quarantine_marked(const struct quarantine *q);
-#define QUARANTINE_DIFFERS "differs" /* why begins so: readable, but wrong, and never to be used again */
-bool quarantine_differs(const struct quarantine *q);
+/* Writes the mark `damaged`. A failure is logged. */
+void quarantine_mark(struct quarantine *q, const char *why);
+NODISCARD int quarantine_mark_removed(struct quarantine *q, enum quarantine_removal how);
+/* Deletes the marks `damaged` and `removed`. */
 void quarantine_unmark(struct quarantine *q);
-NODISCARD int quarantine_mark_removed(struct quarantine *q);
-bool quarantine_removed(const struct quarantine *q);
-/* Moves all that is there aside: log, data, and what belongs to them. Nothing of it is open. */
-NODISCARD int quarantine_move(struct quarantine *q);
-/* The same, by the next start. */
-NODISCARD int quarantine_give_up(struct quarantine *q);
-/* Moves one entry aside, if it is there. */
-NODISCARD int quarantine_set_aside(struct quarantine *q, const char *name);
-/* For dir_list: ctx is a bool, true when there is anything. */
-void quarantine_note_any(void *ctx, const char *name);
-bool quarantine_emptied(const struct quarantine *q);
-/* The node is a member again, with all that the others have. */
+void quarantine_unmark_removed(struct quarantine *q);
+/* Deletes the mark `emptied`: the node is a full member again. */
 void quarantine_joined(struct quarantine *q);
-/* What is set aside takes so much of the disk. */
-uint64_t quarantine_bytes(const struct quarantine *q);
-/* Returns the number of quarantine directories. Thread: any. */
+
+/* Quarantines the whole store, none of which may be open. */
+NODISCARD int quarantine_move(struct quarantine *q);
+/* Leaves marks that make the next start call quarantine_move. */
+NODISCARD int quarantine_give_up(struct quarantine *q);
+/* Quarantines one entry of the folder, if it is there. */
+NODISCARD int quarantine_set_aside(struct quarantine *q, const char *name);
+/* Lists the quarantine folders, oldest first. Thread: any. */
+NODISCARD int quarantine_list(const struct quarantine *q, struct names *out);
+/* Returns the number of quarantine folders. Thread: any. */
 size_t quarantine_count(const struct quarantine *q);
-/* And one folder within, by its name. */
-uint64_t quarantine_bytes_of(const struct quarantine *q, const char *name);
-/* Deletes what is set aside, the oldest first, until so many bytes are gone or nothing is left. */
-void quarantine_make_room(struct quarantine *q, uint64_t bytes);
-/* Deletes the oldest that was set aside when less than a quarter of the disk is free. Never while
- * the node is emptied: it may be the only copy. */
-void quarantine_trim(struct quarantine *q);
+/* Returns their size (quarantine_space.c). Thread: a worker. */
+uint64_t quarantine_bytes(const struct quarantine *q);
+/* A callback for dir_list: sets the bool at ctx. */
+void quarantine_note_any(void *ctx, const char *name);
+
+/* Sets *found if the newest quarantined store was moved there by an earlier version. */
+NODISCARD int quarantine_find_unconfirmed(const struct quarantine *q, char name[64], bool *found);
+/* Deletes the store in place, which must be closed and hold no entry, and puts `name` back. */
+NODISCARD int quarantine_restore(struct quarantine *q, const char *name);
+/* Completes a quarantine_restore that a crash interrupted, if there was one. */
+NODISCARD int quarantine_restore_finish(struct quarantine *q);

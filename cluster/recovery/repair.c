@@ -85,8 +85,9 @@ static void rest(struct repair *r)
 {
     r->again_ns = r->again_ns == 0 ? REPAIR_AGAIN_NS : REPAIR_AGAIN_MAX_NS;
     if (r->vain++ % REPAIR_ROUNDS_LOG == 0)
-        LOG_CODE(WRN, LOG_CORRUPT,
-                 "no peer can give sequences %llu to %llu of stream %u now: asking again",
+        LOG_CODE(WRN, LOG_STORE_CORRUPT,
+                 "Cannot repair sequences %llu to %llu of stream %u: no connected peer has a good "
+                 "copy. Retrying; start any node that is down",
                  (unsigned long long)r->now.first, (unsigned long long)r->now.last, r->now.stream);
     r->asked = 0;
     env_timer_start(&r->timer, r->again_ns);

@@ -302,6 +302,7 @@ static void apply_jetstream(const struct conf *c,
     o->broker.js_default_max_consumers = js->limits.default_max_consumers;
     o->broker.js_max_memory = memory_share(); /* unless said otherwise: conf_apply_limits */
     o->scrub_rate = js->scrub_rate;
+    o->voter_wait_ns = (uint64_t)js->voter_wait_ns;
     o->budget_bytes = memory_budget(js);
     o->disk_reserve = js->disk_reserve;
     o->broker.js_max_file = disk_share(env, a->store_dir);

@@ -69,16 +69,17 @@ static void judge(struct digest_watch *d, const struct mark *m)
     if (majority && common != own->digest) {
         d->differs = true;
         LOG_CODE(ERR, LOG_DIFFERS,
-                 "at entry %llu this node's state is not what %zu of %zu voters have: it is fetched "
-                 "anew from them",
+                 "At entry %llu this node's state differs from that of %zu of %zu voters. The node "
+                 "restarts and fetches theirs; report this as a bug",
                  (unsigned long long)m->index, most, voters);
         d->o.differs(d->o.ctx);
     } else if (!majority && voters > 1 && most + (voters - said) <= voters / 2 && !d->torn) {
         d->torn = true;
-        LOG_CODE(ERR, LOG_DIFFERS,
-                 "at entry %llu no state has a majority among %zu voters: nothing is given up, an "
-                 "operator has to decide which node is right",
-                 (unsigned long long)m->index, voters);
+        LOG_CODE(
+            ERR, LOG_DIFFERS,
+            "At entry %llu the states of the %zu voters differ, and none has a majority. No node "
+            "discards its state; back up every node, then empty the stores that are wrong",
+            (unsigned long long)m->index, voters);
     }
 }
 

@@ -8,17 +8,15 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cluster/recovery/reserve.h"
 #include "cmd/node/node_impl.h"
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
-#include "store/scrub.h"
 
-#define NODE_IDLE_FLUSH_NS (10 * NS_PER_S)
+#define CHECK_NS NS_PER_S
+#define IDLE_FLUSH_CHECKS 10
 #define NODE_APPLY_WORK 16384 /* Of state_work between two pauses: about 5 ms. */
-#define NODE_SCRUB_MIN                                                                             \
-    MIB(1) /* a second: what is smaller than 86 GB is read more often than daily */
-#define NODE_SCRUB_S (24 * 60 * 60)
 #define FLUSH_BYTES MIB(128) /* the store's own default */
 
 /* The group opens before there are links (its log says who we are), so its transport goes through
@@ -96,6 +94,7 @@ static void apply_resume(struct env_timer *t)
 static int sm_apply(void *ctx, log_index index, log_term term, struct slice payload)
 {
     struct node *n = ctx;
+    if (n->life.phase == PHASE_REPAIRING) return E_AGAIN;
     struct store_at at = {.index = index, .term = term};
     if (!state_paused(n->state) && store_busy(n->store)) {
         node_flush_start(&n->flush);
@@ -125,20 +124,23 @@ static void sm_log_durable(void *ctx, log_index index)
     node_flush_log_durable(&n->flush, index);
     node_disk_log_durable(n->disk);
 }
-static void idle_flush(struct env_timer *t)
+static void check(struct env_timer *t)
 {
-    struct node *n = CONTAINER_OF(t, struct node, idle_flush);
+    struct node *n = CONTAINER_OF(t, struct node, check);
+    env_timer_start(t, CHECK_NS);
+    node_life_check(&n->life, n->group, n->self, n->flush.flushed);
+    node_recovery_check(n);
+    if (++n->checks % IDLE_FLUSH_CHECKS != 0) return;
     node_flush_start(&n->flush);
-    node_life_look(&n->life, n->group, n->self, n->flush.flushed);
     level_watch_look(&n->levels);
     if (n->cluster != NULL) cluster_log_hindrance(n->cluster, group_leader(n->group));
-    env_timer_start(t, NODE_IDLE_FLUSH_NS);
 }
 
 static void watch_batch(void *ctx, node_id origin, uint64_t incarnation, uint64_t number)
 {
     struct node *n = ctx;
-    bool ours = origin == n->self && incarnation == propose_incarnation(n->group);
+    bool ours = origin == n->self && incarnation == propose_incarnation(n->group) &&
+                !n->recovery.count_unchecked;
     propose_batch(n->group, ours ? number : 0);
 }
 static void watch_result(void *ctx, const struct apply_result *r)
@@ -156,6 +158,7 @@ static void on_leader(void *ctx, node_id leader, log_term term, bool self)
     if (self) LOG(INF, "JetStream cluster new metadata leader: %s", n->o.broker.server_name);
     if (!self && leader != 0) node_life_give_up(&n->life, n->group);
     if (n->broker == NULL) return;
+    if (self) node_recovery_caught_up(n);
     if (self) level_watch_look(&n->levels);
     broker_leadership(n->broker, leader, self);
     if (self) node_listen_now(&n->listen);
@@ -177,24 +180,20 @@ static void flush_for_checkpoint(void *ctx)
     struct node *n = ctx;
     node_flush_checkpoint(&n->flush);
 }
-static void give_up_state(struct node *n, const char *why)
-{
-    node_life_unfit(&n->life, n->group, why);
-}
 static void differs(void *ctx)
 {
-    give_up_state(ctx, QUARANTINE_DIFFERS " from what most nodes have\n");
+    struct node *n = ctx;
+    node_life_unfit(&n->life, n->group, QUARANTINE_DIFFERS " from what most nodes have\n");
 }
 static void cannot_be_copied(void *ctx)
 {
-    give_up_state(ctx, "no copy of it can be opened\n");
+    struct node *n = ctx;
+    node_life_unfit(&n->life, n->group, "no copy of it can be opened\n");
 }
 static void no_room_for_a_copy(void *ctx, uint64_t bytes)
 {
     struct node *n = ctx;
-    if (!node_life_make_room(&n->life, bytes)) return;
-    LOG(WRN, "this node's old state makes way for the copy: it is treated as a damaged one");
-    give_up_state(n, "it makes way for a newer one\n");
+    node_life_make_room(&n->life, n->group, bytes);
 }
 
 static int finish_adoption(struct node *n, const char *dir)
@@ -211,20 +210,18 @@ static int finish_adoption(struct node *n, const char *dir)
                                       .restart_ctx = n->o.ctx};
     return node_catchup_open(&co, &n->catchup);
 }
-static int store_dirs(struct node *n, char *log_dir, char *data_dir, size_t bytes)
+static int store_dirs(struct node *n, const char *dir, const char *log_dir, const char *data_dir)
 {
     struct env *env = n->o.env;
-    char dir[1024];
-    snprintf(dir, sizeof dir, "%s/jetstream", n->o.store_dir);
-    int rc = env->ops->mkdir(env, dir);
-    if (rc == 0) rc = node_life_look_whose(&n->life);
-    if (rc == E_FOREIGN) return rc;
-    snprintf(log_dir, bytes, "%s/log", dir);
-    snprintf(data_dir, bytes, "%s/%s", dir, node_life_state_dir(&n->life));
-    if (rc == 0) rc = finish_adoption(n, dir);
-    if (rc == 0) rc = env->ops->mkdir(env, log_dir);
+    int rc = finish_adoption(n, dir);
+    if (rc != 0) return rc;
+    rc = env->ops->mkdir(env, log_dir);
     if (rc == 0) rc = env->ops->mkdir(env, data_dir);
-    if (rc != 0) LOG(ERR, "could not create storage directory %s: %s", dir, err_text(rc));
+    if (rc != 0)
+        LOG_CODE(ERR, LOG_FILE_FAILED,
+                 "could not create storage directory %s: %s. Check the path, its owner and the "
+                 "free space",
+                 dir, err_text(rc));
     return rc;
 }
 
@@ -250,6 +247,8 @@ static int open_group(struct node *n, const char *log_dir)
         .adopt = node_catchup_record(n->catchup),
         .phase = n->life.phase,
         .state_index = n->life.boots.flushed,
+        .voter_wait_ns = n->o.voter_wait_ns,
+        .rejoin = n->life.rejoin,
         .on_leader = on_leader,
         .gathered = gathered,
         .gathered_all = gathered_all,
@@ -258,7 +257,9 @@ static int open_group(struct node *n, const char *log_dir)
     };
     int rc = group_open(&go, &n->group);
     if (rc == 0) return 0;
-    LOG(ERR, "Raft log in %s: %s", log_dir, err_text(rc));
+    LOG_CODE(ERR, rc == E_CORRUPT || rc == E_FOREIGN ? LOG_CORRUPT : LOG_DISK,
+             "Cannot open the Raft log in %s: %s. The lines above name the cause", log_dir,
+             err_text(rc));
     return rc;
 }
 
@@ -269,12 +270,12 @@ static uint64_t name_digest(const struct node *n)
 
 /* Every start is a new incarnation as an origin; a disk's first start is a new one as a voter too.
  */
-static int count_boot(struct node *n)
+static int count_boot(struct node *n, const char *dir)
 {
     struct log_facts facts = *group_facts(n->group);
     if (n->life.phase != PHASE_AWAITING_CHECKPOINT)
         n->life.boots.flushed = boots_flushed(n->flush.flushed);
-    int rc = boots_count(n->o.env, n->life.quarantine.dir, &n->life.boots, &facts);
+    int rc = boots_count(n->o.env, dir, &n->life.boots, &facts);
     if (rc == 0) rc = group_facts_store(n->group, &facts);
     n->self = boots_node_id(BUG_AMNESIAC_VOTES ? name_digest(n) : facts.incarnation);
     return rc;
@@ -286,9 +287,14 @@ static int open_state(struct node *n, const char *data_dir)
     uint64_t budget = n->o.budget_bytes;
     int rc = n->o.kv_open(n->o.kv_ctx, n->o.env, data_dir, budget / 4, &kv);
     if (rc == E_BUSY) {
-        LOG(ERR, "store in %s is in use: does this node run already?", data_dir);
+        LOG_CODE(ERR, LOG_START,
+                 "The store in %s is in use by another process. Stop that process, or choose "
+                 "another store_dir",
+                 data_dir);
     } else if (rc != 0) {
-        LOG(ERR, "store in %s: %s", data_dir, err_text(rc));
+        LOG_CODE(ERR, rc == E_CORRUPT ? LOG_STORE_CORRUPT : LOG_DISK,
+                 "Cannot open the store in %s: %s. The lines above name the cause", data_dir,
+                 err_text(rc));
     }
     if (rc != 0) return rc;
     struct store_options so = {
@@ -315,17 +321,28 @@ static int open_state(struct node *n, const char *data_dir)
 static int open_store(void *ctx, bool *state_failed)
 {
     struct node *n = ctx;
-    char log_dir[1100], data_dir[1100];
-    int rc = store_dirs(n, log_dir, data_dir, sizeof log_dir);
+    char dir[QUARANTINE_PATH_BYTES], log_dir[QUARANTINE_PATH_BYTES],
+        data_dir[QUARANTINE_PATH_BYTES];
+    const char *state_name = node_life_dir(&n->life, dir);
+    quarantine_path(dir, "log", log_dir);
+    quarantine_path(dir, state_name, data_dir);
+    reserve_release_for_start(n->o.env, log_dir);
+    int rc = store_dirs(n, dir, log_dir, data_dir);
     if (rc != 0) return rc;
     rc = open_state(n, data_dir);
-    *state_failed = rc == E_CORRUPT || rc == E_IO;
+    *state_failed = rc == E_CORRUPT;
     if (rc == 0) rc = open_group(n, log_dir);
     /* Our log under somebody else's identity: a folder that isn't ours would have other names. */
     if (rc == E_FOREIGN) rc = E_CORRUPT;
-    if (rc == 0) rc = count_boot(n);
+    if (rc == 0) rc = count_boot(n, dir);
     return rc;
 }
+static bool store_is_empty(void *ctx)
+{
+    struct node *n = ctx;
+    return group_is_empty(n->group);
+}
+
 static void close_store(void *ctx)
 {
     struct node *n = ctx;
@@ -346,7 +363,8 @@ static int open_jetstream(struct node *n)
                                  .peers = n->o.clustered && n->o.route_count != 0,
                                  .restart = n->o.restart,
                                  .ctx = n->o.ctx};
-    struct node_life_store store = {.open = open_store, .close = close_store, .ctx = n};
+    struct node_life_store store = {
+        .open = open_store, .is_empty = store_is_empty, .close = close_store, .ctx = n};
     return node_life_open(&n->life, n->o.store_dir, &store);
 }
 
@@ -399,9 +417,9 @@ static void flush_now(void *ctx)
 }
 static void watch_disk(struct node *n)
 {
-    if (n->o.disk_reserve == 0) return;
+    if (n->o.disk_reserve == 0 || n->life.phase == PHASE_AWAITING_PEER) return;
     struct node_disk_options o = {.env = n->o.env,
-                                  .quarantine = &n->life.quarantine,
+                                  .life = &n->life,
                                   .reserve = n->o.disk_reserve,
                                   .cluster = n->cluster,
                                   .group = n->group,
@@ -411,21 +429,6 @@ static void watch_disk(struct node *n)
                                   .flush = flush_now,
                                   .ctx = n};
     n->disk = node_disk_new(&o);
-}
-
-/* Everything is read once in about a day, from now on. Not what is about to be replaced. */
-static void start_scrub(struct node *n)
-{
-    if (n->life.phase == PHASE_AWAITING_CHECKPOINT) return;
-    uint64_t store = (uint64_t)n->o.scrub_rate, log = store;
-    if (n->o.scrub_rate < 0) {
-        store = store_stats(n->store).disk_bytes / NODE_SCRUB_S;
-        log = group_log_bytes(n->group) / NODE_SCRUB_S;
-        if (store < NODE_SCRUB_MIN) store = NODE_SCRUB_MIN;
-        if (log < NODE_SCRUB_MIN) log = NODE_SCRUB_MIN;
-    }
-    scrub_start(n->store, store);
-    group_scrub(n->group, log);
 }
 
 /* It never ran: nothing is in flight. What needs turns of the loop to close (links, listeners) ends
@@ -445,15 +448,13 @@ int node_open(const struct node_options *o, struct node **out)
     n->o.broker.env = o->env;
     n->o.broker.net = o->net;
     if (n->o.broker.server_name == NULL) n->o.broker.server_name = n->o.broker.server_id;
-    env_timer_init(o->env, &n->idle_flush, idle_flush);
+    env_timer_init(o->env, &n->check, check);
     env_timer_init(o->env, &n->apply_resume, apply_resume);
     n->watcher.origin_ctx = n;
     n->flush =
         (struct node_flush){.durable = flush_durable, .checkpoint = flush_checkpoint, .ctx = n};
     uint64_t incarnation = 0, boots = 0;
-    bool replicates = o->broker.jetstream;
-    if (replicates && o->clustered) replicates = !node_life_removed(o->env, o->store_dir);
-    int rc = replicates ? open_jetstream(n) : 0;
+    int rc = o->broker.jetstream ? open_jetstream(n) : 0;
     if (rc == 0 && n->group != NULL) {
         incarnation = group_facts(n->group)->incarnation;
         boots = group_facts(n->group)->boots;
@@ -464,14 +465,14 @@ int node_open(const struct node_options *o, struct node **out)
     if (rc == 0) rc = node_peers_open(n, incarnation, boots);
     if (rc == 0) open_watches(n);
     if (rc == 0) rc = open_broker(n);
+    if (rc == 0 && n->group != NULL) node_recovery_start(n);
     if (rc == 0 && n->group != NULL) rc = node_peers_start_group(n);
     if (rc != 0) {
         node_abandon(n);
         return rc;
     }
     if (n->group != NULL) {
-        env_timer_start(&n->idle_flush, NODE_IDLE_FLUSH_NS);
-        start_scrub(n);
+        env_timer_start(&n->check, CHECK_NS);
         watch_disk(n);
     }
     node_listen_start(&n->listen, o->clustered);
@@ -508,6 +509,7 @@ static void stop_cluster_done(void *ctx)
     node_catchup_free(n->catchup);
     void (*stopped)(void *) = n->stopped;
     void *stopped_ctx = n->stopped_ctx;
+    free(n->routes);
     free(n);
     stopped(stopped_ctx);
 }
@@ -549,7 +551,8 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     node_life_stop(&n->life);
     n->stopped = done;
     n->stopped_ctx = ctx;
-    env_timer_stop(&n->idle_flush);
+    env_timer_stop(&n->check);
+    node_recovery_stop(n);
     node_listen_stop(&n->listen);
     node_disk_free(n->disk);
     n->disk = NULL;

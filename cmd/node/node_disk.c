@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/recovery/reserve.h"
 #include "store/base/limits.h"
 
 #define FLUSH_SHARE 32 /* of the disk */
@@ -10,6 +11,8 @@
 struct node_disk {
     struct node_disk_options o;
     struct disk_watch *watch;
+    struct reserve *reserve;
+    bool aims; /* The last handover named its target. */
 };
 
 static uint64_t unwritten(void *ctx)
@@ -22,8 +25,20 @@ static uint64_t unwritten(void *ctx)
 static uint64_t writing(void *ctx)
 {
     struct node_disk *d = ctx;
-    uint64_t log = group_log_writing_ns(d->o.group), apply = group_apply_waiting_ns(d->o.group);
+    uint64_t log = group_log_overdue_ns(d->o.group), apply = group_apply_waiting_ns(d->o.group);
     return apply > log + FLUSH_NS ? apply - FLUSH_NS : log;
+}
+
+static uint64_t log_writing(void *ctx)
+{
+    struct node_disk *d = ctx;
+    return group_log_overdue_ns(d->o.group);
+}
+
+static void measured(void *ctx, uint64_t total, uint64_t left, uint64_t limit)
+{
+    struct node_disk *d = ctx;
+    reserve_update(d->reserve, total, left, limit, group_log_full(d->o.group));
 }
 
 static bool log_is_full(void *ctx)
@@ -61,7 +76,7 @@ static void full(void *ctx, bool now)
 static void low(void *ctx)
 {
     struct node_disk *d = ctx;
-    quarantine_trim(d->o.quarantine);
+    node_life_trim(d->o.life);
     d->o.flush(d->o.ctx);
 }
 
@@ -70,21 +85,29 @@ static void apart(void *ctx, bool now)
 {
     struct node_disk *d = ctx;
     broker_apart(d->o.broker, now);
-    if (now && group_leader(d->o.group) == d->o.self) group_handover(d->o.group, 0, NULL, NULL);
+    if (!now || group_leader(d->o.group) != d->o.self) return;
+    /* Every other time any voter will do, in case the healthy one lags. */
+    d->aims = !d->aims;
+    group_handover(d->o.group, d->aims ? disk_watch_healthy_voter(d->watch) : 0, NULL, NULL);
 }
 
 struct node_disk *node_disk_new(const struct node_disk_options *o)
 {
     struct node_disk *d = check_alloc(sizeof *d);
     d->o = *o;
+    char log_dir[QUARANTINE_PATH_BYTES];
+    quarantine_path(o->life->quarantine.dir, "log", log_dir);
+    d->reserve = reserve_new(o->env, log_dir);
     struct disk_watch_options w = {.env = o->env,
-                                   .dir = o->quarantine->dir,
+                                   .dir = o->life->quarantine.dir,
                                    .reserve = o->reserve,
                                    .cluster = o->cluster,
                                    .self = o->self,
                                    .members = members,
                                    .unwritten = unwritten,
                                    .writing = writing,
+                                   .log_writing = log_writing,
+                                   .measured = measured,
                                    .log_full = log_is_full,
                                    .follows = follows,
                                    .pause = pause_log,
@@ -105,6 +128,7 @@ void node_disk_free(struct node_disk *d)
 {
     if (d == NULL) return;
     disk_watch_free(d->watch);
+    reserve_free(d->reserve);
     free(d);
 }
 

@@ -4,14 +4,14 @@
 
 #include "broker/broker.h"
 #include "cluster/recovery/disk_watch.h"
-#include "cluster/recovery/quarantine.h"
+#include "cluster/recovery/node_life.h"
 #include "store/store.h"
 
 struct node_disk;
 
 struct node_disk_options {
     struct env *env;
-    struct quarantine *quarantine;
+    struct node_life *life;
     int64_t reserve; /* as disk_watch_options */
     struct cluster *cluster;
     struct group *group;

@@ -2,15 +2,16 @@
  * it tells its links and hears from them. */
 #pragma once
 
+#include "cluster/recovery/node_catchup.h"
+#include "cluster/recovery/node_life.h"
 #include "cluster/recovery/repair.h"
 #include "cmd/node/digest_watch.h"
 #include "cmd/node/level_watch.h"
 #include "cmd/node/node.h"
-#include "cluster/recovery/node_catchup.h"
 #include "cmd/node/node_disk.h"
 #include "cmd/node/node_flush.h"
-#include "cluster/recovery/node_life.h"
 #include "cmd/node/node_listen.h"
+#include "cmd/node/node_recovery.h"
 #include "store/state/state.h"
 #include "store/store.h"
 
@@ -34,7 +35,11 @@ struct node {
     struct node_flush flush;
     struct node_listen listen;
     bool stopping;
-    struct env_timer idle_flush, apply_resume;
+    struct env_timer apply_resume;
+    struct node_recovery recovery;
+    struct env_timer check;
+    uint64_t checks;
+    struct cluster_route *routes; /* The routes since the last reload; NULL before the first. */
     uint64_t apply_until; /* The state_work at which apply pauses next. */
     char urls[300];
     void (*stopped)(void *ctx);

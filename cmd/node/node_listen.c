@@ -76,8 +76,8 @@ static bool misses_others(const struct node_listen *l)
     struct group_member members[LIMIT_VOTERS * 2];
     if (group_members(l->group, members, ARRAY_COUNT(members)) < 2) return false;
     LOG_CODE(ERR, LOG_MEMBER,
-             "this node's data is that of a cluster's member, and its config names no cluster: "
-             "JetStream waits for the other nodes. Name the cluster again; if they are lost: "
+             "This node's store belongs to a cluster, but its config names no cluster, so "
+             "JetStream waits. Configure the cluster again; if the other nodes are lost, run "
              "`gannet salvage --yes-i-lost-a-majority`");
     return true;
 }

@@ -1,5 +1,7 @@
 /* node_peers.c - a node among others: its links, and how its group gets its first configuration. */
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "cmd/node/node_impl.h"
 #include "store/base/err.h"
@@ -29,7 +31,9 @@ static void peer_down(void *ctx, struct cluster_peer *p, bool dead)
 static void peer_fenced(void *ctx)
 {
     struct node *n = ctx;
-    FATAL(EXIT_FENCED, "another process, started later, runs under the name %s",
+    FATAL(EXIT_FENCED,
+          "A process that started later runs under the name %s, so this one exits. Give every node "
+          "its own server_name",
           n->o.broker.server_name);
 }
 
@@ -44,9 +48,30 @@ static void peer_left(void *ctx, node_id peer)
     if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer);
 }
 
+static void invited(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
+{
+    struct node *n = ctx;
+    (void)from;
+    (void)lane;
+    if (body.bytes != 0) node_life_invited(&n->life, body.at[0] != 0);
+}
+
+void node_set_routes(struct node *n, const struct cluster_route *routes, size_t count)
+{
+    if (n->cluster == NULL || n->stopping) return;
+    struct cluster_route *copy = check_alloc(count * sizeof *copy);
+    if (count != 0) memcpy(copy, routes, count * sizeof *copy);
+    free(n->routes);
+    n->o.routes = n->o.broker.routes = n->routes = copy;
+    n->o.route_count = n->o.broker.route_count = count;
+    cluster_set_routes(n->cluster, copy, count);
+}
+
 int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
 {
     if (!n->o.clustered) return 0;
+    char log_dir[QUARANTINE_PATH_BYTES];
+    quarantine_path(n->life.quarantine.dir, "log", log_dir);
     struct cluster_options co = {
         .env = n->o.env,
         .net = n->o.net,
@@ -62,6 +87,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
         .advertise = n->o.cluster_advertise,
         .routes = n->o.routes,
         .route_count = n->o.route_count,
+        .known_nodes_dir = n->o.broker.jetstream ? log_dir : NULL,
         .user = n->o.cluster_user,
         .password = n->o.cluster_password,
         .tls = n->o.cluster_tls,
@@ -77,9 +103,13 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     };
     int rc = cluster_open(&co, &n->cluster);
     if (rc != 0) {
-        LOG(ERR, "cluster port %d: %s", n->o.cluster_port, err_text(rc));
+        LOG_CODE(ERR, LOG_LISTEN,
+                 "Cannot listen on the cluster port %d: %s. Stop the process that has it, or "
+                 "choose another port",
+                 n->o.cluster_port, err_text(rc));
         return rc;
     }
+    cluster_on(n->cluster, FRAME_INVITE, invited, n);
     if (n->group == NULL) return 0; /* core NATS: peers, but nothing to replicate */
     peer_transport_init(&n->transport, n->cluster);
     peer_transport_bind(n->cluster, n->group);
@@ -99,7 +129,10 @@ static void bootstrap_agreed(void *ctx, const node_id *ids, const char *const *n
     }
     if (group_bootstrap(n->group, n->self, members, count) != 0 ||
         group_start(n->group, n->self) != 0)
-        FATAL(EXIT_DISK, "the first configuration can't be written");
+        FATAL(EXIT_DISK,
+              "Cannot write the list of members to the Raft log in %s. Check the volume, then "
+              "start the node again",
+              n->life.quarantine.dir);
 }
 
 /* A cluster exists and our disk is empty: what this node may have promised before is forgotten, so
@@ -111,7 +144,10 @@ static void bootstrap_joining(void *ctx, const struct cluster_peer *member)
     (void)member;
     node_life_joining(&n->life);
     n->listen.others = true;
-    if (group_start(n->group, n->self) != 0) FATAL(EXIT_DISK, "the log can't be started");
+    if (group_start(n->group, n->self) != 0)
+        FATAL(EXIT_DISK,
+              "Cannot start the Raft log in %s. Check the volume, then start the node again",
+              n->life.quarantine.dir);
 }
 
 size_t node_members(void *ctx, struct group_member *out, size_t max)
@@ -131,7 +167,8 @@ static void form_cluster(struct node *n, bool empty)
     struct group_member first[LIMIT_VOTERS];
     struct cluster_bootstrap_options bo = {.cluster = n->cluster,
                                            .empty = empty,
-                                           .emptied = n->life.phase == PHASE_REJOINING,
+                                           .emptied = n->life.phase == PHASE_REJOINING ||
+                                                      n->life.phase == PHASE_AWAITING_PEER,
                                            .joined = empty && n->life.boots.members > 1,
                                            .agreed = bootstrap_agreed,
                                            .joining = bootstrap_joining,

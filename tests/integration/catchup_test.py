@@ -11,7 +11,7 @@ from servers import eventually
 
 LOG_MAX = 1 << 20
 CONF = f"jetstream {{ raft_log_max: {LOG_MAX} }}\n"
-FETCHING, HERE = "Catch-up: this node's log is too old", "Starting again"
+FETCHING, HERE = "Catch-up: this node cannot catch up from the log", "Starting again"
 
 
 def three(env):

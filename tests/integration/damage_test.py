@@ -184,7 +184,7 @@ def test_a_damaged_message_is_an_error_while_nobody_can_give_it(env):
     except ApiError as e:
         assert e.code == 503, e
     assert direct(c, 1900).data.decode() == payload(1900)
-    assert "no peer can give sequences" in nodes[0].log()
+    assert "no connected peer has a good copy" in nodes[0].log()
 
 
 def test_a_single_node_says_what_it_can_not_read(env):
@@ -265,7 +265,7 @@ def check_healed(node, before):
     """It serves what it should; when it had to set its store aside, that came back from the others."""
     check_contents(node)
     if len(quarantined(node)) > before:
-        assert "the damaged store was moved to" in node.log()
+        assert "was moved to" in node.log()
 
 
 def every_damage(env, kind):
@@ -506,29 +506,11 @@ def test_two_damaged_states_heal_at_once_and_keep_their_votes(env):
     make(nodes[1], name="T", subjects=["t.>"])
     assert nodes[2].client().js_pub("t.1", "goes on", 5.0)["seq"] == 1
     for node in nodes[1:]:
-        assert "under a new identity" not in node.log()
+        assert "This node starts empty" not in node.log()
         assert len(quarantined(node)) == 1
         settle(node)
         node.start()
         check_contents(node)
-
-
-def test_a_state_that_the_disk_fails_to_give_costs_no_vote(env):
-    """For the third time within the hour, that is: what its log promised stays, the state comes from a peer."""
-    nodes = cluster_with_data(env)
-    node = nodes[2]
-    settle(node)
-    current = data_file(node, "data/CURRENT")
-    os.unlink(current)
-    os.mkdir(current)
-    now = time.time_ns()
-    with open(os.path.join(store_dir(node), "failing"), "wb") as f:
-        f.write(struct.pack("<QQQ", now - 120 * 10**9, now - 10**9, 2))
-    node.start()
-    check_contents(node)
-    assert "the disk fails again and again" in node.log() and "its log votes on" in node.log(), node.log()[-3000:]
-    with open(f"/proc/{node.process.pid}/comm") as f:
-        assert f.read().strip() == os.path.basename(node.binary), "nobody finds it by its name"
 
 
 def test_a_damaged_node_that_names_no_others_heals_from_them(env):
@@ -547,7 +529,7 @@ def test_a_damaged_node_that_names_no_others_heals_from_them(env):
     os.truncate(data_file(first, "data/CURRENT"), 0)
     first.start()
     check_contents(first)
-    assert "its log votes on" in first.log(), first.log()[-3000:]
+    assert "this node keeps voting" in first.log(), first.log()[-3000:]
 
 
 def test_a_single_node_refuses_a_damaged_log(env):
@@ -615,10 +597,10 @@ def test_an_entry_that_was_wrong_before_its_checksum_heals(env):
     entry = spoil(node)
     node.start()
     eventually(lambda: f"entry {entry}: a command's type can't be decoded" in node.log(), 20, "the entry")
-    eventually(lambda: "a peer's copy of the state takes its place" in node.log(), 40, "a whole state")
+    eventually(lambda: "a peer's checkpoint replaces it" in node.log(), 40, "a whole state")
     got = eventually(lambda: contents(node), 30, "the messages")
     assert got == contents(nodes[0]) and len(got) == MESSAGES + 20
-    assert "under a new identity" not in node.log()
+    assert "This node starts empty" not in node.log()
     assert node.log().count("can't be decoded") == 1
 
 
@@ -635,7 +617,7 @@ def test_an_entry_that_nobody_can_apply_costs_nobody_its_data(env):
         node.start(wait=False)
     for node in nodes:
         eventually(lambda n=node: "can't be decoded" in n.log(), 30, "the entry")
-        eventually(lambda n=node: "its log votes on" in n.log(), 30, "a start without the state")
+        eventually(lambda n=node: "this node keeps voting" in n.log(), 30, "a start without the state")
         assert node.running() and not quarantined(node)
         assert glob.glob(os.path.join(store_dir(node), "log", "*.log"))
 
@@ -655,7 +637,7 @@ def test_a_leader_that_can_give_no_copy_hands_over_and_heals(env):
     eventually(lambda: "checksum mismatch" in leader.log(), 30, "a copy that can't be opened")
     third.start(wait=False)
     for node in (victim, leader):
-        eventually(lambda n=node: "a peer's copy of the state takes its place" in n.log(), 60, f"{node.name}'s new state")
+        eventually(lambda n=node: "a peer's checkpoint replaces it" in n.log(), 60, f"{node.name}'s new state")
         check_contents(node)
     eventually(lambda: all_current(victim), 30, "three that are current")
 
@@ -670,4 +652,4 @@ def test_a_node_that_has_just_joined_again_keeps_its_vote_when_its_state_is_dama
         wait_jetstream(node, 60)
         eventually(lambda: all_current(node), 60, "three that are current")
         check_contents(node)
-    assert node.log().count("under a new identity") == 1 and "its log votes on" in node.log()
+    assert node.log().count("This node starts empty") == 1 and "this node keeps voting" in node.log()

@@ -24,7 +24,7 @@ def test_publishes_are_refused_below_the_reserve_and_all_else_goes_on(env):
     node = env.server("-c", env.file("reserve.conf", "jetstream { disk_reserve: 1000TB }\n"))
     wait_jetstream(node)
     c = node.client()
-    eventually(lambda: "publishes are refused" in node.log(), 10, "the watch")
+    eventually(lambda: "Publishes are refused" in node.log(), 10, "the watch")
     make(node, allow_direct=True, num_replicas=1)
     assert refused(c)
     assert c.api("STREAM.INFO.S")["state"]["messages"] == 0
@@ -84,9 +84,9 @@ def test_a_full_disk_of_one_node(env):
             full_and_free(node, disk.folder)
         node.stop()
         disks.fill(disk.folder)
-        before = node.log().count("the store waits for it")
+        before = node.log().count("the store's writes wait")
         node.start(wait=False)
-        eventually(lambda: node.log().count("the store waits for it") > before, 20, "why it doesn't start")
+        eventually(lambda: node.log().count("the store's writes wait") > before, 20, "why it doesn't start")
         disks.free(disk.folder)
         wait_jetstream(node)
         assert not refused(node.client())
@@ -137,7 +137,7 @@ def one_full_then_all(nodes, folders):
     other = nodes[(full + 1) % 3]
     disks.fill(folders[full])
     publish(other, acked, 200)  # more than goes into one flush
-    eventually(lambda: "clients are sent to the others" in nodes[full].log(), 10, "that it sends its clients away")
+    eventually(lambda: "so that they reconnect to another node" in nodes[full].log(), 10, "that it sends its clients away")
     assert nodes[full].stop() == 0, "its store waits for room"
     nodes[full].start(wait=False)
     publish(other, acked, 10)
@@ -237,7 +237,7 @@ def more_than_half_full(nodes, _):
 
     def heals(times):
         node.start(wait=False)
-        eventually(lambda: node.log().count("needs the room") >= times, 60, "that it makes room")
+        eventually(lambda: node.log().count("needs the space") >= times, 60, "that it makes room")
         eventually(lambda: all_current(nodes), 60, "that all are well")
         holds_all(node, acked)
 

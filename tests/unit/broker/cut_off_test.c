@@ -6,24 +6,29 @@
 
 #include <cmocka.h>
 
+#include "broker/client/conn.h"
 #include "broker/cut_off.h"
 #include "store/base/logger.h"
 #include "tests/lib/step_env.h"
 
-static struct cluster_peer peers[2] = {{.id = 2}, {.id = 3}};
+static struct {
+    bool up;
+} peers[2];
 
 size_t group_members(const struct group *g, struct group_member *out, size_t max)
 {
     (void)g;
     assert_true(max >= 3);
     for (size_t i = 0; i < 3; i++)
-        out[i] = (struct group_member){.id = i + 1, .voter = true};
+        out[i] =
+            (struct group_member){.id = i + 1, .voter = true, .away = i != 0 && !peers[i - 1].up};
     return 3;
 }
-struct cluster_peer *cluster_peer(struct cluster *c, node_id id)
+/* The test has no clients. The real function would link in the real group_members. */
+void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
 {
-    (void)c;
-    return id == 1 ? NULL : &peers[id - 2];
+    (void)c, (void)error, (void)reason;
+    fail();
 }
 static void quiet(enum logger_level level, const char *line)
 {

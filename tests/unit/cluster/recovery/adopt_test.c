@@ -101,14 +101,21 @@ static void check_adopted(void)
     assert_false(there("catchup/new.sst"));
 }
 
+static bool waits(void)
+{
+    bool result = false;
+    assert_int_equal(adopt_waits(rig.env, rig.dir, &result), 0);
+    return result;
+}
+
 static void with_a_record_it_is_done_once_and_again(void **state)
 {
     (void)state;
-    assert_false(adopt_waits(rig.env, rig.dir));
+    assert_false(waits());
     assert_int_equal(adopt_record(rig.env, rig.dir, &checkpoint), 0);
-    assert_true(adopt_waits(rig.env, rig.dir));
+    assert_true(waits());
     check_adopted();
-    assert_false(adopt_waits(rig.env, rig.dir));
+    assert_false(waits());
     put("data", "newer.sst"); /* the store goes on, the record is still there */
     check_adopted();
     assert_true(there("data/newer.sst"));

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "cluster/recovery/node_life.h"
+#include "cluster/recovery/quarantine_space.h"
 #include "tests/lib/raft_world.h"
 
 static struct raft_world world;
@@ -23,6 +24,22 @@ static int end(void **state)
     return 0;
 }
 
+static bool is_emptied(const struct node_life *life)
+{
+    struct quarantine on_disk = life->quarantine;
+    assert_int_equal(quarantine_load(&on_disk), 0);
+    return on_disk.emptied;
+}
+
+static void make_room(struct raft_world *w, struct node_life *life, uint64_t bytes)
+{
+    node_life_make_room(life, NULL, bytes);
+    assert_true(life->cleanup.busy); /* The loop does not wait for it. */
+    while (life->cleanup.busy) {
+        raft_world_run(w, 10 * NS_PER_MS);
+    }
+}
+
 /* As long as it counts as emptied, damage that is met ends it, and nothing heals that: the next start
  * meets it again. And what was set aside is never deleted. */
 static void emptied_node_without_a_vote_is_a_member_again(void **state)
@@ -39,11 +56,11 @@ static void emptied_node_without_a_vote_is_a_member_again(void **state)
     assert_int_equal(quarantine_give_up(&life.quarantine), 0);
     quarantine_unmark(&life.quarantine);
     raft_world_join(w, 4);
-    node_life_look(&life, w->n[4].group, 4, 1);
-    assert_true(quarantine_emptied(&life.quarantine));
+    node_life_check(&life, w->n[4].group, 4, 1);
+    assert_true(is_emptied(&life));
     raft_world_run(w, 3 * NS_PER_S);
-    node_life_look(&life, w->n[4].group, 4, 1);
-    assert_false(quarantine_emptied(&life.quarantine));
+    node_life_check(&life, w->n[4].group, 4, 1);
+    assert_false(is_emptied(&life));
     node_life_close(&life);
     quarantine_unguard();
     snprintf(command, sizeof command, "rm -r %s", dir);
@@ -70,12 +87,14 @@ static void state_that_made_way_for_a_copy_is_never_tried_again(void **state)
              dir, dir);
     assert_int_equal(system(command), 0);
     quarantine_init(&life.quarantine, w->env, dir);
-    assert_false(node_life_make_room(&life, GIB(1))); /* it wouldn't be enough */
-    assert_int_not_equal(quarantine_bytes_of(&life.quarantine, "data"), 0);
-    assert_false(quarantine_differs(&life.quarantine));
-    assert_false(node_life_make_room(&life, 1));
-    assert_int_equal(quarantine_bytes_of(&life.quarantine, "data"), 0);
-    assert_true(quarantine_differs(&life.quarantine));
+    make_room(w, &life, GIB(1)); /* it wouldn't be enough */
+    assert_int_not_equal(quarantine_space_of(&life.quarantine, "data"), 0);
+    assert_false(life.quarantine.damage == DAMAGE_DIFFERS);
+    make_room(w, &life, 1);
+    assert_int_equal(quarantine_space_of(&life.quarantine, "data"), 0);
+    assert_int_equal(quarantine_load(&life.quarantine), 0);
+    assert_true(life.quarantine.damage == DAMAGE_DIFFERS);
+    node_life_close(&life);
     snprintf(command, sizeof command, "rm -r %s", dir);
     assert_int_equal(system(command), 0);
 }

@@ -14,6 +14,7 @@
 
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
+#include "cluster/recovery/quarantine_space.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
@@ -111,15 +112,35 @@ static int parts(void)
     return count;
 }
 
-static void a_mark_that_cant_be_looked_at_is_none(void **state)
+static const struct quarantine *on_disk(void)
+{
+    assert_int_equal(quarantine_load(&rig.q), 0);
+    return &rig.q;
+}
+
+static void marks_that_cannot_be_read_fail_the_start(void **state)
 {
     (void)state;
     rig.ops.file_open = no_descriptor;
-    assert_false(quarantine_marked(&rig.q));
-    assert_true(quarantine_emptied(&rig.q)); /* which may form no cluster: the cautious reading */
-    rig.ops.file_open = rig.real->file_open;
-    quarantine_mark(&rig.q, "a page");
-    assert_true(quarantine_marked(&rig.q));
+    assert_int_equal(quarantine_load(&rig.q), E_IO);
+}
+
+static void only_a_mark_with_evidence_counts_as_corruption(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        enum quarantine_damage damage;
+    } rows[] = {
+        {"subject page 3 of stream 1: data is damaged", DAMAGE_FOUND},
+        {"differs from what most nodes have\n", DAMAGE_DIFFERS},
+        {"it can't be opened\n", DAMAGE_UNPROVEN},
+        {"log in /data: write failed: input/output error", DAMAGE_UNPROVEN},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        quarantine_mark(&rig.q, rows[i].text);
+        assert_int_equal(on_disk()->damage, rows[i].damage);
+    }
 }
 
 static void a_move_that_was_cut_short_is_gone_on_with(void **state)
@@ -130,24 +151,24 @@ static void a_move_that_was_cut_short_is_gone_on_with(void **state)
     assert_int_equal(quarantine_move(&rig.q), E_IO);
     assert_int_equal(parts(), 1);
     assert_true(quarantine_marked(&rig.q));
-    assert_true(quarantine_emptied(&rig.q));
+    assert_true(on_disk()->emptied);
     rig.ops.rename = rig.real->rename;
     assert_int_equal(quarantine_move(&rig.q), 0);
     assert_int_equal(parts(), 0);
     assert_false(quarantine_marked(&rig.q));
-    assert_true(quarantine_emptied(&rig.q));
+    assert_true(on_disk()->emptied);
 }
 
 /* When the others are lost for good, and salvage says so. */
 static void who_was_removed_may_be_taken_back(void **state)
 {
     (void)state;
-    assert_false(quarantine_removed(&rig.q));
-    assert_int_equal(quarantine_mark_removed(&rig.q), 0);
-    assert_true(quarantine_removed(&rig.q));
+    assert_false(on_disk()->removal != REMOVAL_NONE);
+    assert_int_equal(quarantine_mark_removed(&rig.q, REMOVAL_WHILE_UP), 0);
+    assert_true(on_disk()->removal != REMOVAL_NONE);
     assert_int_equal(parts(), 2);
     quarantine_unmark(&rig.q);
-    assert_false(quarantine_removed(&rig.q));
+    assert_false(on_disk()->removal != REMOVAL_NONE);
 }
 
 static int64_t wall_now(struct env *e)
@@ -162,28 +183,45 @@ static int space(struct env *e, const char *path, uint64_t *total, uint64_t *lef
     *left = rig.left;
     return 0;
 }
-static bool fails_after(uint64_t seconds)
-{
-    rig.wall_ns += (int64_t)(seconds * NS_PER_S);
-    return quarantine_disk_failed(&rig.q);
-}
-
-static void a_disk_that_fails_again_and_again_is_damaged(void **state)
+static void the_newest_two_are_kept_while_there_is_space(void **state)
 {
     (void)state;
+    struct names left = {0};
     rig.ops.wall_ns = wall_now;
     rig.ops.disk_space = space;
     rig.left = 500000;
-    rig.wall_ns = INT64_C(1800000000) * 1000000000;
-    for (int i = 0; i < 10; i++)
-        assert_false(fails_after(5)); /* a volume may be away for a moment */
-    assert_false(fails_after(7200));  /* and again some day */
-    assert_false(fails_after(30));
+    for (int i = 0; i < 4; i++) {
+        rig.wall_ns = i * (int64_t)NS_PER_S;
+        put("log");
+        assert_int_equal(quarantine_move(&rig.q), 0);
+    }
+    quarantine_space_trim(&rig.q);
+    assert_int_equal(quarantine_list(&rig.q, &left), 0);
+    assert_int_equal(left.count, 2);
+    assert_string_equal(left.at[0], "damaged-19700101T000002a");
+    names_free(&left);
     rig.left = 100;
-    assert_false(fails_after(31)); /* it was full */
-    rig.left = 500000;
-    assert_true(fails_after(1));
-    assert_false(fails_after(1));
+    quarantine_space_trim(&rig.q);
+    assert_int_equal(quarantine_count(&rig.q), 0);
+}
+
+static void only_what_an_earlier_version_quarantined_is_put_back(void **state)
+{
+    (void)state;
+    char name[64];
+    bool found = false;
+    put("damaged-20200101T000000a/log/meta");
+    put("damaged-20200101T000000a/data/old");
+    put("damaged-20200102T000000a/data"); /* A state alone is no store. */
+    assert_int_equal(quarantine_find_unconfirmed(&rig.q, name, &found), 0);
+    assert_true(found);
+    assert_string_equal(name, "damaged-20200101T000000a");
+    assert_int_equal(quarantine_restore(&rig.q, name), 0);
+    assert_int_equal(parts(), 2);
+    assert_int_equal(quarantine_count(&rig.q), 1);
+    assert_int_equal(quarantine_move(&rig.q), 0);
+    assert_int_equal(quarantine_find_unconfirmed(&rig.q, name, &found), 0);
+    assert_false(found);
 }
 
 static void only_other_voters_have_copies(void **state)
@@ -207,11 +245,13 @@ static void only_other_voters_have_copies(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_mark_that_cant_be_looked_at_is_none),
+        TEST(marks_that_cannot_be_read_fail_the_start),
+        TEST(only_a_mark_with_evidence_counts_as_corruption),
         TEST(a_move_that_was_cut_short_is_gone_on_with),
         TEST(damage_while_it_is_filled_is_not_met_at_each_start),
         TEST(who_was_removed_may_be_taken_back),
-        TEST(a_disk_that_fails_again_and_again_is_damaged),
+        TEST(the_newest_two_are_kept_while_there_is_space),
+        TEST(only_what_an_earlier_version_quarantined_is_put_back),
         TEST(only_other_voters_have_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,111 @@
+/* quarantine_space.c - see quarantine_space.h. */
+#include "cluster/recovery/quarantine_space.h"
+
+#include "cluster/cluster_codes.h"
+#include "store/base/logger.h"
+
+#define FREE_SHARE 4
+
+static uint64_t file_bytes(struct env *env, const char *path)
+{
+    struct env_file *file = NULL;
+    uint64_t bytes = 0;
+    int rc = env->ops->file_open(env, path, ENV_READ, &file);
+    if (rc == 0) rc = env->ops->file_size(file, &bytes);
+    env->ops->file_close(file);
+    return rc == 0 ? bytes : 0;
+}
+
+/* Returns the size of a file, or of a folder of files. */
+static uint64_t walk_entry(struct env *env, const char *path, bool deletes)
+{
+    struct names files = {0};
+    char file[QUARANTINE_PATH_BYTES];
+    uint64_t bytes = 0;
+    if (env->ops->dir_list(env, path, names_add, &files) != 0) bytes = file_bytes(env, path);
+    for (size_t i = 0; i < files.count; i++) {
+        if (!quarantine_path(path, files.at[i], file)) continue;
+        bytes += file_bytes(env, file);
+        if (deletes) (void)env->ops->unlink(env, file);
+    }
+    names_free(&files);
+    if (deletes) (void)env->ops->unlink(env, path);
+    return bytes;
+}
+
+/* A store is two folders deep. */
+static uint64_t walk(const struct quarantine *q, const char *name, bool deletes)
+{
+    struct names entries = {0};
+    char dir[QUARANTINE_PATH_BYTES];
+    char path[QUARANTINE_PATH_BYTES];
+    uint64_t bytes = 0;
+    if (!quarantine_path(q->dir, name, dir)) return 0;
+    (void)q->env->ops->dir_list(q->env, dir, names_add, &entries);
+    for (size_t i = 0; i < entries.count; i++) {
+        if (quarantine_path(dir, entries.at[i], path)) bytes += walk_entry(q->env, path, deletes);
+    }
+    names_free(&entries);
+    if (deletes) (void)q->env->ops->unlink(q->env, dir);
+    return bytes;
+}
+
+uint64_t quarantine_space_of(const struct quarantine *q, const char *name)
+{
+    return walk(q, name, false);
+}
+
+uint64_t quarantine_bytes(const struct quarantine *q)
+{
+    struct names aside = {0};
+    uint64_t bytes = 0;
+    int rc = quarantine_list(q, &aside);
+    for (size_t i = 0; rc == 0 && i < aside.count; i++) {
+        bytes += walk(q, aside.at[i], false);
+    }
+    names_free(&aside);
+    return bytes;
+}
+
+void quarantine_space_delete(const struct quarantine *q, const char *name)
+{
+    (void)walk(q, name, true);
+}
+
+static uint64_t delete_aside(const struct quarantine *q, const char *name, const char *why)
+{
+    LOG_CODE(WRN, LOG_QUARANTINE, "Deleting the quarantined store %s/%s: %s", q->dir, name, why);
+    return walk(q, name, true);
+}
+
+void quarantine_space_free(const struct quarantine *q, uint64_t bytes)
+{
+    struct names aside = {0};
+    uint64_t freed = 0;
+    int rc = quarantine_list(q, &aside);
+    for (size_t i = 0; rc == 0 && i < aside.count && freed < bytes; i++) {
+        freed += delete_aside(q, aside.at[i], "a peer's checkpoint needs the space");
+    }
+    names_free(&aside);
+}
+
+static bool space_is_short(const struct quarantine *q)
+{
+    uint64_t total = 0;
+    uint64_t left = 0;
+    return q->env->ops->disk_space(q->env, q->dir, &total, &left) == 0 && left < total / FREE_SHARE;
+}
+
+void quarantine_space_trim(const struct quarantine *q)
+{
+    struct names aside = {0};
+    int rc = quarantine_list(q, &aside);
+    for (size_t i = 0; rc == 0 && i < aside.count; i++) {
+        if (aside.count - i > QUARANTINE_KEPT) {
+            (void)delete_aside(q, aside.at[i], "only the newest two are kept");
+        } else if (space_is_short(q)) {
+            (void)delete_aside(q, aside.at[i], "less than a quarter of the disk is free");
+        }
+    }
+    names_free(&aside);
+}

@@ -1,0 +1,74 @@
+/* node_recovery.c - see node_recovery.h. */
+#include "cmd/node/node_recovery.h"
+
+#include "cmd/node/node_impl.h"
+#include "store/base/logger.h"
+#include "store/damage.h"
+#include "store/scrub.h"
+
+#define SCRUB_ROUND_S (UINT64_C(24) * 60 * 60)
+#define SCRUB_RATE_MIN MIB(1) /* A store below 86 GB is read more often than daily. */
+#define REPAIR_SCAN_RATE GIB(1)
+#define REPAIR_WAIT_S 15 /* Long enough for the peers to restart into the same phase. */
+
+static uint64_t scrub_rate(const struct node *n, uint64_t bytes)
+{
+    if (n->o.scrub_rate >= 0) return (uint64_t)n->o.scrub_rate;
+    return bytes / SCRUB_ROUND_S > SCRUB_RATE_MIN ? bytes / SCRUB_ROUND_S : SCRUB_RATE_MIN;
+}
+
+static void start_scrub(struct node *n)
+{
+    scrub_start(n->store, scrub_rate(n, store_stats(n->store).disk_bytes));
+    group_scrub(n->group, scrub_rate(n, group_log_bytes(n->group)));
+}
+
+static void read_done(struct read_index *read)
+{
+    node_recovery_caught_up(CONTAINER_OF(read, struct node, recovery.caught_up));
+}
+
+void node_recovery_start(struct node *n)
+{
+    struct node_recovery *r = &n->recovery;
+    if (n->life.phase == PHASE_REPAIRING) {
+        LOG(INF, "Scanning the store for corrupt blocks before applying the log");
+        scrub_start(n->store, REPAIR_SCAN_RATE);
+    } else if (n->life.phase != PHASE_AWAITING_CHECKPOINT) {
+        start_scrub(n);
+    }
+    if (!n->o.clustered || group_is_empty(n->group)) return;
+    r->count_unchecked = true;
+    r->caught_up.done = read_done;
+    propose_hold(n->group, true);
+    read_index_start(n->group, &r->caught_up);
+}
+
+void node_recovery_caught_up(struct node *n)
+{
+    struct node_recovery *r = &n->recovery;
+    if (!r->count_unchecked || n->stopping) return;
+    read_index_cancel(n->group, &r->caught_up);
+    uint64_t known = state_origin_incarnation(n->state, n->self);
+    if (known >= propose_incarnation(n->group)) {
+        node_life_count_reused(&n->life, known);
+        return;
+    }
+    r->count_unchecked = false;
+    propose_hold(n->group, false);
+}
+
+void node_recovery_check(struct node *n)
+{
+    if (n->life.phase != PHASE_REPAIRING || scrub_stats(n->store).rounds == 0) return;
+    bool repaired = damage_figures(n->store).open == 0;
+    if (!repaired && n->recovery.seconds_after_scan++ < REPAIR_WAIT_S) return;
+    node_life_repaired(&n->life);
+    start_scrub(n);
+    group_sm_ready(n->group);
+}
+
+void node_recovery_stop(struct node *n)
+{
+    if (n->recovery.count_unchecked) read_index_cancel(n->group, &n->recovery.caught_up);
+}
