@@ -1,8 +1,9 @@
-/* /healthz in all its variants, and three answers with one meaning each:
- * /livez   the loop turns; never depends on peers, since a kubelet must not kill what is electing
- * /readyz  clients are accepted and requests are answered: a leader is known, this node is current,
- * and doesn't stand alone beside others that do. So the next node may be taken down /startupz  what
- * is on disk has been loaded */
+/* healthz.c - the health probes.
+ *
+ *   /livez, /healthz?js-enabled-only    The event loop runs. Never depends on peers.
+ *   /startupz                           The store is loaded.
+ *   /readyz, every other /healthz       The node accepts clients, knows a leader, is current, and
+ *                                       has its vote. The next node may be taken down. */
 #include <stdio.h>
 #include <string.h>
 
@@ -55,8 +56,6 @@ static void check_meta(const struct monitor *m, struct health *h)
     }
 }
 
-/* Not asked by plain /healthz: what restarts a node for its answer would do so while it is filled.
- */
 static void check_current(struct monitor *m, struct health *h)
 {
     if (h->status == 200 && !current_is(&m->current)) unwell(h, 503, "JETSTREAM", NOT_CURRENT);
@@ -127,31 +126,42 @@ static void check_query(struct monitor_query *q, struct health *h)
         unwell(h, 400, "BAD_REQUEST", "\"account\" must not be empty when checking stream health");
     } else if (asks(q, "consumer") && !asks(q, "stream")) {
         unwell(h, 400, "BAD_REQUEST", "\"stream\" must not be empty when checking consumer health");
-    } else if (asks(q, "account") && (asks(q, "js-enabled-only") || asks(q, "js-server-only"))) {
-        unwell(h, 400, "BAD_REQUEST", "\"account\" must be empty when checking server health only");
     }
+}
+
+/* A node whose JetStream is on has no Raft group only if the cluster has removed it. */
+static void check_member(struct monitor *m, struct health *h)
+{
+    if (!m->o->jetstream) return;
+    if (!js_here(m) || group_removed(m->parts->group) != 0) {
+        unwell(h, 503, "JETSTREAM", "this server was removed from its cluster and holds no data");
+        return;
+    }
+    check_meta(m, h);
+    check_apart(m, h);
+    check_current(m, h);
 }
 
 static void check_all(struct monitor *m, struct monitor_query *q, struct health *h)
 {
-    bool enabled = monitor_query_flag(q, "js-enabled-only") || monitor_query_flag(q, "js-enabled");
+    bool liveness = monitor_query_flag(q, "js-enabled-only");
+    liveness |= monitor_query_flag(q, "js-enabled");
+    bool whole_node = monitor_query_flag(q, "js-server-only");
+    whole_node |= monitor_query_flag(q, "js-meta-only") && m->parts->cluster != NULL;
     check_query(q, h);
     if (h->status != 200) return;
-    if (!js_here(m)) {
-        /* A node that was removed has it on: who starts it again for the answer changes nothing. */
-        bool off = enabled && !m->o->jetstream;
-        if (off || asks(q, "account")) unwell(h, 503, "JETSTREAM", "JetStream not enabled");
+    if (m->listener->lame_duck) {
+        unwell(h, 500, "CONNECTION", "lame duck: this server is leaving");
         return;
     }
-    if (enabled) return;
-    if (m->listener->sock == NULL && !m->listener->lame_duck) {
+    if (liveness) return;
+    if (m->listener->sock == NULL) {
         unwell(h, 503, "CONNECTION", "clients are not accepted yet");
         return;
     }
-    check_meta(m, h);
-    if (asks(q, "js-server-only")) check_current(m, h);
+    check_member(m, h);
     /* All assets are replicated alike: they are current when the log is. */
-    if (h->status == 200 && asks(q, "account")) check_asset(m, q, h);
+    if (h->status == 200 && js_here(m) && !whole_node && asks(q, "account")) check_asset(m, q, h);
 }
 
 static void write_details(struct monitor_query *q, const struct health *h, struct json_out *j)
@@ -177,7 +187,8 @@ static int health_write(struct monitor_query *q, const struct health *h, struct 
         write_details(q, h, j);
         return h->status;
     }
-    json_out_string(j, "status", h->status == 200 ? "ok" : "unavailable");
+    const char *failure = h->status == 400 || h->status == 500 ? "error" : "unavailable";
+    json_out_string(j, "status", h->status == 200 ? "ok" : failure);
     if (h->status != 200) json_out_string(j, "error", h->error);
     return h->status;
 }
@@ -210,10 +221,8 @@ int healthz_ready(struct monitor *m, struct monitor_query *q, struct json_out *j
         unwell(&h, 503, "CONNECTION",
                m->listener->lame_duck ? "lame duck: this server is leaving"
                                       : "clients are not accepted yet");
-    } else if (js_here(m)) {
-        check_meta(m, &h);
-        check_apart(m, &h);
-        check_current(m, &h);
+    } else {
+        check_member(m, &h);
     }
     return health_write(q, &h, j);
 }

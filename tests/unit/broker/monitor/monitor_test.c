@@ -177,9 +177,9 @@ static const struct get_case get_cases[] = {
     {"/accstatz?unused=1", 200, "\"account_statz\""},
     {"/jsz", 200, "\"disabled\": true"},
     {"/leafz", 200, "\"leafs\": []"},
-    {"/healthz", 200, "{\"status\":\"ok\"}"},
-    {"/healthz?js-enabled-only=true", 503, "{\"status\":\"unavailable\",\"error\":\"JetStream not enabled\"}"},
-    {"/healthz?js-enabled=true&details=true", 503, "\"errors\":[{\"type\":\"JETSTREAM\""},
+    {"/healthz", 503, "not accepted yet"},
+    {"/healthz?js-enabled-only=true", 200, "{\"status\":\"ok\"}"},
+    {"/healthz?js-server-only=true&details=true", 503, "\"errors\":[{\"type\":\"CONNECTION\""},
     {"/healthz?stream=S", 400, "\\\"account\\\" must not be empty"},
     {"/livez", 200, "ok"},
     {"/readyz", 503, "not accepted yet"},
@@ -208,7 +208,7 @@ static void each_endpoint_answers(void **state)
             json_decref(json);
         }
     }
-    assert_non_null(strstr(get(f, "/healthz", 1), "200 OK")); /* one byte at a time */
+    assert_non_null(strstr(get(f, "/livez", 1), "200 OK")); /* one byte at a time */
 }
 
 static void what_is_no_request_is_refused(void **state)
