@@ -140,29 +140,35 @@ def test_three_become_five_by_config_and_three_by_command(env):
 
 
 def test_leaders_step_down_and_prefer(env):
-    nodes = three(env)
+    env.only_gannet()
+    nodes = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS)).wait_jetstream()
     make(nodes[0])
     c = nodes[0].client()
+    admin = nodes[0].client(**{"user": "sys", "pass": "sys"})
     c.api("CONSUMER.DURABLE.CREATE.S.d", {"stream_name": "S", "config": {
         "durable_name": "d", "ack_policy": "explicit", "num_replicas": 3}})
-    for subject in ("STREAM.LEADER.STEPDOWN.S", "CONSUMER.LEADER.STEPDOWN.S.d"):
-        before = eventually(lambda: leader_of(nodes[0]), 10, "a leader")
-        assert c.api(subject, timeout=8)["success"]
-        if env.is_gannet():
-            eventually(lambda b=before: leader_of(nodes[1]) not in (None, b), 10, "another leader")
-    if not env.is_gannet():
-        return
-    before = leader_of(nodes[0])
-    wanted = next(n.name for n in nodes if n.name != before)
-    assert c.api("STREAM.LEADER.STEPDOWN.S", {"placement": {"preferred": wanted}}, timeout=8)["success"]
-    assert leader_of(nodes[0]) == wanted
+
+    def error_code(client, subject, body=None):
+        try:
+            client.api(subject, body, timeout=8)
+        except ApiError as e:
+            return e.err_code
+        return None
+
+    before = eventually(lambda: leader_of(nodes[0]), 10, "a leader")
+    assert error_code(c, "META.LEADER.STEPDOWN") is not None
+    assert c.api("STREAM.LEADER.STEPDOWN.S", timeout=8)["success"]
+    second = leader_of(nodes[0])
+    assert second != before
+    for node in nodes:  # An ordinary user moves the leader once a minute at most, through whichever node.
+        for subject in ("STREAM.LEADER.STEPDOWN.S", "CONSUMER.LEADER.STEPDOWN.S.d"):
+            assert error_code(node.client(), subject) == 10005
+    assert leader_of(nodes[0]) == second
+    assert admin.api("META.LEADER.STEPDOWN", {"placement": {"preferred": before}}, timeout=8)["success"]
+    assert leader_of(nodes[0]) == before
     for body, code in (({"placement": {"preferred": "n9"}}, 10005), ({"placement": {"tags": ["x"]}}, 10011),
                        ({"placement": {"cluster": "other"}}, 10005)):
-        try:
-            c.api("META.LEADER.STEPDOWN", body, timeout=8)
-            raise AssertionError(body)
-        except ApiError as e:
-            assert e.err_code == code, (body, e)
+        assert error_code(admin, "META.LEADER.STEPDOWN", body) == code, body
     for word, peer, code in [(w, *row) for w in ("REMOVE", "EVACUATE") for row in (("n9", 10040), (nodes[1].name, 10075))]:
         try:
             c.api(f"STREAM.PEER.{word}.S", {"peer": peer}, timeout=8)
@@ -306,7 +312,7 @@ def test_a_removed_server_is_told_and_joins_again_when_emptied(env):
         except ApiError as e:
             return e.err_code == 10044  # an earlier try did it
     eventually(removed, 30, "the removal")
-    eventually(lambda: "no member since" in victim.log(), 10, "the line in its log")
+    eventually(lambda: "This node was removed from the cluster" in victim.log(), 10, "the line in its log")
     assert victim.name not in members(others[0])
     d = others[0].client()
     assert d.js_pub("s.1", "50", timeout=5)["seq"] == 51
@@ -387,7 +393,7 @@ def test_a_member_does_not_give_way_to_an_empty_namesake(env):
 
 
 def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
-    a, b, c = three(env)
+    a, b, c = env.cluster(3, "-c", env.file("no_wait.conf", "jetstream { voter_wait: 0s }")).wait_jetstream()
     make(a)
     for node in (b, c):
         leader_of(node)  # it has the stream
@@ -409,4 +415,4 @@ def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
         eventually(lambda: b.client().js_pub("s.p", "another"), 20, "an ack")
     a.start(wait=False)
     eventually(lambda: not a.running(), 20, "its end")
-    assert "the leader lacks entry" in a.log()
+    assert "The leader lacks entry" in a.log()

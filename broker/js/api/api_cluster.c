@@ -174,6 +174,13 @@ void api_cluster_stepdown(struct api_call *c)
         api_fail(c, JS_CLUSTER_NO_PEERS, "no suitable peers for placement");
         return;
     }
+    if (!c->account->account->system && !group_allow_user_transfer(e->o.group)) {
+        api_fail(
+            c, JS_CLUSTER_NO_PEERS,
+            "all streams share one leader, which was asked to step down less than a minute ago: "
+            "try again later, or use the system account");
+        return;
+    }
     c->watch.leader = e->leader;
     c->watch.node = wanted.id;
     watch_start(c, stepdown_act, stepdown_done, JS_CLUSTER_NOT_LEADER);
