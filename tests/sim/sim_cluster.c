@@ -37,6 +37,14 @@ static void on_fatal(void *ctx, enum exit_reason reason, const char *what)
     sim_die(c->sim);
 }
 
+/* A start that meets a failed call ends the process. */
+static void must_start(struct sim_node *n, const char *step, int rc)
+{
+    struct sim *s = n->cluster->sim;
+    if (rc == E_IO && n->disk.failed) sim_die(s);
+    if (rc != 0) sim_fail(s, "node %u: %s: %s", n->number, step, err_text(rc));
+}
+
 static void bootstrap(struct sim_node *n)
 {
     struct group_member members[LINK_NODES] = {0};
@@ -46,7 +54,7 @@ static void bootstrap(struct sim_node *n)
         snprintf(members[k].name, sizeof members[k].name, "n%u", k + 1);
     }
     int rc = group_bootstrap(n->group, n->id, members, n->cluster->founders);
-    if (rc != 0) sim_fail(n->cluster->sim, "node %u: bootstrap: %s", n->number, err_text(rc));
+    must_start(n, "bootstrap", rc);
 }
 
 static void open_node(void *ctx)
@@ -59,6 +67,7 @@ static void open_node(void *ctx)
                               .sm = sim_state_sm(n),
                               .log_bytes_max = n->log_bytes_max,
                               .cache_bytes = c->cache_bytes,
+                              .voter_wait_ns = c->voter_wait_ns,
                               .catchup = sim_catchup_seam(n),
                               .adopt = n->adopted.id == 0 ? NULL : &n->adopted,
                               .on_leader = on_leader,
@@ -68,16 +77,16 @@ static void open_node(void *ctx)
     n->committed = n->floor = 0;
     int rc = group_open(&o, &n->group);
     if (rc == E_CORRUPT || rc == E_FOREIGN) on_fatal(c, EXIT_CORRUPT, err_text(rc));
-    if (rc != 0) sim_fail(c->sim, "node %u: open: %s", n->number, err_text(rc));
+    must_start(n, "open", rc);
     struct log_facts f = *group_facts(n->group);
     if (f.boots < n->boots) sim_fail(c->sim, "node %u forgot a start", n->number);
     f.boots++;
     rc = group_facts_store(n->group, &f);
-    if (rc != 0) sim_fail(c->sim, "node %u: facts: %s", n->number, err_text(rc));
+    must_start(n, "facts", rc);
     n->boots = f.boots;
     if (group_is_empty(n->group) && !n->joins) bootstrap(n);
     rc = group_start(n->group, n->id);
-    if (rc != 0) sim_fail(c->sim, "node %u: start: %s", n->number, err_text(rc));
+    must_start(n, "start", rc);
     truth_started(&c->truth, (unsigned)n->id, group_term(n->group));
     n->started = true;
 }
@@ -401,6 +410,7 @@ void sim_cluster_run(struct sim *s, unsigned nodes)
     c->churns = sim_chance(s, CHURN_PER_MILLE);
     if (c->churns && sim_chance(s, 200)) c->founders = c->nodes == 3 ? 1 : c->nodes - 2;
     c->id_next = c->nodes + 1;
+    c->voter_wait_ns = sim_chance(s, 500) ? 0 : sim_log_uniform(s, 10 * NS_PER_MS, 2 * NS_PER_S);
     c->steady = sim_chance(s, STEADY_PER_MILLE);
     uint64_t scale = c->steady ? KIB(1) : 128; /* of what is written */
     uint64_t log_bytes = sim_chance(s, 300) ? GIB(1) : sim_log_uniform(s, 2 * scale, 256 * scale);

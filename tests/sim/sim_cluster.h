@@ -57,6 +57,7 @@ struct sim_cluster {
     node_id rotten; /* its log has flipped bits, which it hasn't met yet */
     struct sim_node node[LINK_NODES + 1];
     uint64_t cache_bytes;
+    uint64_t voter_wait_ns;
     bool calm, working, patient;
     log_index acked_before; /* the calm */
     uint64_t work_ns;       /* a proposal or read about so often */

@@ -65,6 +65,18 @@ static bool dies(struct sim_disk *d)
     return d->die_in != 0 && --d->die_in == 0;
 }
 
+static bool fails(struct sim_disk *d)
+{
+    if (d->fail_count == 0) return false;
+    if (d->fail_in != 0) {
+        d->fail_in--;
+        return false;
+    }
+    d->fail_count--;
+    d->failed = true;
+    return true;
+}
+
 /* ---- content ---- */
 
 static void apply(struct sim_bytes *to, const struct call *c)
@@ -116,6 +128,7 @@ static bool all_zeros(const uint8_t *at, size_t bytes)
 
 int sim_disk_write(struct env_file *f, uint64_t offset, const void *from, size_t bytes)
 {
+    if (fails(f->disk)) return E_IO;
     struct sim_disk *d = f->disk;
     struct call c = {.kind = CALL_WRITE, .offset = offset, .bytes = bytes};
     bool death = dies(d);
@@ -139,14 +152,17 @@ int sim_disk_truncate(struct env_file *f, uint64_t bytes)
 
 int sim_disk_sync(struct env_file *f)
 {
+    if (fails(f->disk)) return E_IO;
     if (dies(f->disk)) sim_die(f->disk->sim);
     add_call(f, (struct call){.kind = CALL_SYNC},
-             latency(f->disk, 300 * NS_PER_US, 3 * NS_PER_MS, true));
+             latency(f->disk, f->disk->sync_ns + 300 * NS_PER_US, f->disk->sync_ns + 3 * NS_PER_MS,
+                     true));
     return 0;
 }
 
 int sim_disk_read(struct env_file *f, uint64_t offset, void *to, size_t bytes, size_t *got)
 {
+    if (fails(f->disk)) return E_IO;
     uint64_t size = f->inode->now.bytes;
     f->disk->clock_ns += latency(f->disk, 50 * NS_PER_US, 2 * NS_PER_MS, true);
     *got = offset >= size ? 0 : size - offset < bytes ? (size_t)(size - offset) : bytes;
@@ -258,6 +274,7 @@ static void change_name(struct sim_disk *d, const char *path, struct sim_inode *
 
 int sim_disk_open(struct sim_disk *d, const char *path, int flags, struct env_file **out)
 {
+    if (fails(d)) return E_IO;
     struct sim_name *n = find(d->names, d->names_count, path);
     if (n == NULL && (flags & ENV_CREATE) == 0) return E_NOTFOUND;
     if (n != NULL && (flags & ENV_EXCL) != 0) return E_EXISTS;
@@ -305,6 +322,7 @@ static int rename_folder(struct sim_disk *d, const char *from, const char *to)
 
 int sim_disk_rename(struct sim_disk *d, const char *from, const char *to)
 {
+    if (fails(d)) return E_IO;
     struct sim_name *n = find(d->names, d->names_count, from);
     if (n == NULL) return rename_folder(d, from, to);
     struct sim_inode *inode = n->inode;
@@ -323,6 +341,7 @@ int sim_disk_unlink(struct sim_disk *d, const char *path)
 
 int sim_disk_dir_sync(struct sim_disk *d, const char *path)
 {
+    if (fails(d)) return E_IO;
     change_name(d, path, NULL, true);
     return 0;
 }
@@ -342,6 +361,7 @@ int sim_disk_list(struct sim_disk *d,
                   void (*entry)(void *ctx, const char *name),
                   void *ctx)
 {
+    if (fails(d)) return E_IO;
     char name[256], other[256];
     for (size_t n = 0; n < d->names_count; n++) {
         if (!entry_of(d->names[n].path, path, name)) continue;
@@ -351,6 +371,20 @@ int sim_disk_list(struct sim_disk *d,
         if (k == n) entry(ctx, name);
     }
     return 0;
+}
+
+void sim_disk_copy(struct sim_disk *to, const struct sim_disk *from)
+{
+    sim_disk_init(to, from->sim);
+    for (size_t n = 0; n < from->names_count; n++) {
+        struct sim_inode *inode = check_alloc(sizeof *inode);
+        inode->next = to->inodes;
+        to->inodes = inode;
+        sim_bytes_copy(&inode->now, &from->names[n].inode->now);
+        sim_bytes_copy(&inode->durable, &inode->now);
+        set_name(&to->names, &to->names_count, &to->names_max, from->names[n].path, inode);
+        set_durable(to, from->names[n].path, inode);
+    }
 }
 
 /* ---- rot ---- */
@@ -366,6 +400,7 @@ static void flip(struct sim_bytes *b, uint64_t offset, unsigned bit)
 
 const char *sim_disk_rot(struct sim_disk *d, const char *in_path, unsigned bits)
 {
+    d->sim->rotted = true;
     struct sim_name *chosen = NULL;
     unsigned seen = 0;
     for (size_t n = 0; n < d->names_count; n++) {
@@ -474,6 +509,7 @@ static void crash_names(struct sim_disk *d, enum sim_crash how)
 
 void sim_disk_crash(struct sim_disk *d, enum sim_crash how)
 {
+    d->failed = false;
     static const unsigned chances[] = {0, 100, 500, 900, 1000};
     unsigned per_mille = chances[sim_below(d->sim, ARRAY_COUNT(chances))];
     for (struct sim_inode *i = d->inodes; i != NULL; i = i->next) {

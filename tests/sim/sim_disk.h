@@ -24,6 +24,9 @@ struct sim_disk {
     /* Faults. */
     unsigned slow_per_mille; /* so many syncs and reads take up to slow_ns_max */
     uint64_t slow_ns_max;
+    uint64_t sync_ns; /* Every sync takes this long, as on a throttled volume; 0: it does not. */
+    unsigned fail_in, fail_count; /* After fail_in calls, fail_count calls return E_IO. */
+    bool failed; /* A call has returned E_IO since the last crash, so the process may exit. */
     unsigned long
         die_in; /* the n-th call from now is cut in the middle and the process dies; 0: none */
     unsigned long calls;
@@ -40,6 +43,8 @@ void sim_disk_init(struct sim_disk *d, struct sim *s);
 /* What is left when the machine starts again. Files open before are gone with their process. */
 void sim_disk_crash(struct sim_disk *d, enum sim_crash how);
 
+/* Makes `to` a snapshot of a disk whose process is down. */
+void sim_disk_copy(struct sim_disk *to, const struct sim_disk *from);
 /* What a disk does behind everybody's back: `bits` bits of a file flip, or, 0, the file is gone. The
  * file: any whose path has this in it. Its path; NULL: there is none. */
 const char *sim_disk_rot(struct sim_disk *d, const char *in_path, unsigned bits);

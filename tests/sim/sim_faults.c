@@ -140,6 +140,32 @@ static void slow_disk(void)
     d->slow_ns_max = sim_log_uniform(plan.sim, NS_PER_MS, 2 * NS_PER_S);
 }
 
+/* One disk or all; a third of the draws ends it. */
+static void throttle_syncs(void)
+{
+    unsigned only = sim_chance(plan.sim, 500) ? any_node() : 0;
+    uint64_t ns = sim_chance(plan.sim, 300)
+                      ? 0
+                      : sim_log_uniform(plan.sim, 50 * NS_PER_MS, FAULT_SYNC_NS_MAX);
+    sim_trace(plan.sim, "syncs of node %u (0: all) take %llu ms", only,
+              (unsigned long long)(ns / NS_PER_MS));
+    for (unsigned node = 1; node <= plan.t.nodes; node++) {
+        if (only == 0 || node == only) plan.t.disk(plan.t.world, node)->sync_ns = ns;
+    }
+}
+
+/* Calls of one disk or of all fail for a while, and no byte is harmed. */
+static void passing_error(void)
+{
+    unsigned only = sim_chance(plan.sim, 500) ? any_node() : 0;
+    for (unsigned node = 1; node <= plan.t.nodes; node++) {
+        struct sim_disk *d = plan.t.disk(plan.t.world, node);
+        if (only != 0 && node != only) continue;
+        d->fail_in = (unsigned)sim_below(plan.sim, 40);
+        d->fail_count = (unsigned)sim_log_uniform(plan.sim, 1, 8);
+    }
+}
+
 static void slow_links(void)
 {
     uint64_t low_ns = sim_log_uniform(plan.sim, 20 * NS_PER_US, 20 * NS_PER_MS);
@@ -204,10 +230,10 @@ static void rot(void)
     if (plan.t.rot != NULL) plan.t.rot(plan.t.world);
 }
 
-static void (*const kinds[])(void) = {crash,      crash_all, die_soon,   pause_node, block_one_way,
-                                      block_pair, isolate,   reset_link, slow_disk,  slow_links,
-                                      clock_jump, hand_over, wipe,       remove_node,
-                                      rot,        fill};
+static void (*const kinds[])(void) = {
+    crash,   crash_all,   die_soon,  pause_node, block_one_way,  block_pair,
+    isolate, reset_link,  slow_disk, slow_links, clock_jump,     hand_over,
+    wipe,    remove_node, rot,       fill,       throttle_syncs, passing_error};
 
 /* ---- the sequence ---- */
 
@@ -268,6 +294,8 @@ void sim_faults_stop(void)
         }
         t->disk(t->world, i)->die_in = 0;
         t->disk(t->world, i)->slow_per_mille = 0;
+        t->disk(t->world, i)->sync_ns = 0;
+        t->disk(t->world, i)->fail_count = 0;
         t->disk(t->world, i)->left = 0;
         if (t->env(t->world, i) == NULL) t->start(t->world, i);
     }

@@ -5,6 +5,7 @@
 #include "tests/sim/sim_env.h"
 
 #define FAULT_PAUSE_NS_MAX (3 * NS_PER_S)
+#define FAULT_SYNC_NS_MAX (1500 * NS_PER_MS)
 #define FAULT_SKEW_NS_MAX ((int64_t)(10 * NS_PER_S))
 #define FAULT_NODES_MAX 7
 #define FAULT_RESERVE MIB(8) /* of disks that fill */

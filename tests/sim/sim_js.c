@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "store/base/err.h"
+#include "tests/sim/sim_operator.h"
 
 #define START_NS (15 * NS_PER_S)
 #define JOIN_NS (10 * NS_PER_S)
@@ -74,6 +75,7 @@ static void fill_options(struct js_node *n)
         .cluster_port = 6222,
         .routes = routes,
         .route_count = w->nodes,
+        .voter_wait_ns = JS_VOTER_WAIT_NS,
         .budget_bytes = MIB(4),
         .apply_work = n->number % 2 == 0 ? 0 : 2 * n->number, /* Replicas pause at other places. */
         .log_bytes_max = w->log_bytes_max,
@@ -90,6 +92,7 @@ static void open_node(void *ctx)
     struct js_node *n = ctx;
     fill_options(n);
     int rc = node_open(&n->options, &n->node);
+    if (rc == E_IO && n->disk.failed) sim_die(n->world->sim);
     if (rc != 0) sim_fail(n->world->sim, "node %u: open: %s", n->number, err_text(rc));
 }
 
@@ -107,7 +110,7 @@ static void down(struct js_node *n, enum sim_crash how)
 static void restart_run(struct sim_event *event)
 {
     struct js_node *n = ((struct node_event *)(void *)event)->node;
-    if (n->env == NULL) start_node(n);
+    if (n->env == NULL && n->number <= n->world->nodes) start_node(n);
 }
 
 static void restart_in(struct js_node *n, uint64_t ns)
@@ -234,14 +237,14 @@ static void build(struct js_world *w)
     sim_disk_init(disk, w->sim);
     w->client_env = sim_env_new(w->sim, disk, 0);
     w->client_net = sim_net_attach(w->net, 0, w->client_env);
-    for (unsigned i = 1; i <= w->nodes; i++) {
+    for (unsigned i = 1; i <= JS_NODES; i++) {
         struct js_node *n = &w->node[i];
         n->world = w;
         n->number = i;
         snprintf(n->name, sizeof n->name, "n%u", i);
         n->kv = sim_kv_new();
         sim_disk_init(&n->disk, w->sim);
-        start_node(n);
+        if (i <= w->nodes) start_node(n);
     }
 }
 
@@ -296,6 +299,10 @@ void sim_js_run(struct sim *s, unsigned nodes)
     if (!comes(w, has_progress, START_NS)) sim_fail(s, "nothing was acknowledged at first");
     if (w->nodes > 1 && sim_chance(s, 200))
         lose_disk(w);
+    else if (w->nodes == 3 && sim_chance(s, 200))
+        sim_operator_restore(w, &target);
+    else if (w->nodes == 3 && sim_chance(s, 80))
+        sim_operator_scale(w, &target);
     else if (w->nodes > 2 && sim_chance(s, 400))
         w->rotten = (unsigned)sim_between(s, 1, w->nodes);
     uint64_t faults_ns = sim_faults_start(s, &target);

@@ -12,6 +12,7 @@
 #define JS_NODES 5
 #define JS_CLIENT_PORT 4222
 #define JS_DEADLINE_NS (3 * NS_PER_S)
+#define JS_VOTER_WAIT_NS (4 * NS_PER_S)
 
 struct js_node {
     struct js_world *world;

@@ -170,3 +170,15 @@ void sim_kv_crash(struct sim_kv *s)
     for (size_t i = 0; i < s->count; i++)
         mem_kv_crash(s->maps[i].map);
 }
+
+struct sim_kv *sim_kv_copy(const struct sim_kv *from)
+{
+    struct sim_kv *s = sim_kv_new();
+    for (size_t i = 0; i < from->count; i++) {
+        bool fresh;
+        struct slice bytes = mem_kv_dump(from->maps[i].map);
+        CHECK(mem_kv_fill(map_of(s, from->maps[i].id, &fresh), bytes.at, bytes.bytes) == 0);
+        slice_release(&bytes);
+    }
+    return s;
+}

@@ -13,3 +13,5 @@ int sim_kv_open(struct sim_kv *s, struct env *env, const char *dir, struct kv **
 /* The map that was opened last, but for one to look at; NULL: none. */
 struct mem_kv *sim_kv_now(const struct sim_kv *s);
 void sim_kv_crash(struct sim_kv *s);
+/* Returns a snapshot of the maps of a machine whose process is down. */
+struct sim_kv *sim_kv_copy(const struct sim_kv *from);

@@ -6,11 +6,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "store/base/logger.h"
 #include "tests/sim/sim_cluster.h"
+#include "tests/sim/sim_env.h"
 #include "tests/sim/sim_js.h"
 #include "tests/sim/sim_log.h"
 #include "tests/sim/sim_sched.h"
@@ -63,7 +65,7 @@ static bool parse(int argc, char **argv, struct options *o)
     return optind == argc && o->nodes <= FAULT_NODES_MAX && scenario_of(o->scenario) != NULL;
 }
 
-static const struct sim *running;
+static struct sim *running;
 
 /* What nodes mend by themselves, so that no other judge hears of it: apply did different things, or a
  * consumer stood still until the watchdog saw it. */
@@ -72,12 +74,26 @@ static void judge(const char *line)
     bool differs = !running->skewed && strstr(line, "(STATE-DIFFERS)") != NULL;
     if (differs || strstr(line, "somebody waiting, but nothing in flight") != NULL)
         sim_fail(running, "%s", line);
+    if (running->rotted || running->skewed) return;
+    bool corrupt = strstr(line, "-CORRUPT") != NULL && !running->restored;
+    if (corrupt || (!running->restored && strstr(line, "(STORE-ROLLED-BACK)") != NULL))
+        sim_fail(running, "no byte was harmed, but: %s", line);
+}
+
+/* Replaces libc's, by which FATAL ends a process. A node that exits after a failed call of its disk
+ * is started again by its supervisor; every other exit ends the seed. */
+void _exit(int status)
+{
+    struct sim_env *node = running == NULL ? NULL : running->running;
+    if (status == EXIT_DISK && node != NULL && node->disk->failed) sim_die(running);
+    for (;;)
+        syscall(SYS_exit_group, status);
 }
 
 static void quiet(enum logger_level level, const char *line)
 {
     judge(line);
-    if (level == LOGGER_FTL || level == LOGGER_ERR) fprintf(stderr, "%s\n", line);
+    if (level == LOGGER_FTL && strstr(line, "(DISK-FAILED)") == NULL) fprintf(stderr, "%s\n", line);
 }
 
 static void loud(enum logger_level level, const char *line)

@@ -28,6 +28,8 @@ struct sim {
     size_t count, max;
     bool trace, stop;
     bool skewed; /* some node was given another state */
+    bool rotted; /* A fault has changed or deleted a file. */
+    bool restored; /* A disk was put back from a snapshot. */
     unsigned long events;
     /* Where a node that dies in the middle of a call is left; its memory is lost, as in a crash. */
     jmp_buf death;
