@@ -64,6 +64,8 @@ add_executable(gannet_next ${CMAKE_SOURCE_DIR}/cmd/main.c ${CMAKE_SOURCE_DIR}/te
 target_link_libraries(gannet_next room_cmd)
 add_executable(log_spoil ${CMAKE_SOURCE_DIR}/tests/integration/log_spoil.c)
 target_link_libraries(log_spoil room_raft)
+# For editors and linters. tests/lib/pods.py compiles its own, without sanitizers, to preload into any build.
+add_library(inject MODULE EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/tests/chaos/inject.c)
 
 # Debian's libraft has no assertions. The simulation can run on the library's own source with them on (0.15.0:
 # `git clone --branch v0.15.0 https://github.com/canonical/raft`); its symbols go before the shared library's.
