@@ -79,6 +79,8 @@ static int search_place(struct pass *pass,
         if (s->left == 0) return E_AGAIN;
         s->left--;
         store->work.rows++;
+        out->seq = seq;
+        if (s->filters.count == 0 && s->sequence_only) return 0;
         if (view != NULL && differs(s, view, seq, known)) continue;
         uint64_t blocks = store->work.blocks;
         int rc = store_read_head(s->ss, p, seq, s->cursor, out);
@@ -211,6 +213,7 @@ int store_next_of(struct store_stream *ss,
     struct scan s = scan_of(ss, *filters, c, scan_max);
     struct store_head head;
     struct place p;
+    s.sequence_only = true;
     int rc = find_next(&s, from, &p, &head);
     if (rc != 0) return store_read_result(c, rc);
     rc = store_read_msg(ss, &p, head.seq, c, out);

@@ -9,7 +9,8 @@ struct scan {
     struct store_stream *ss;
     struct filter_set filters;
     struct store_cursor *cursor;
-    uint32_t left; /* Messages that may still be examined. A skipped block counts as one. */
+    uint32_t left;      /* Messages that may still be examined. A skipped block counts as one. */
+    bool sequence_only; /* The caller needs neither subject nor size of the match. */
 };
 
 static inline struct scan scan_of(struct store_stream *ss,

@@ -43,6 +43,7 @@ static void add_page(struct store_stream *ss, struct subject_page *p, bool dirty
 {
     p->page.bytes = subject_page_bytes(p);
     subject_dir_insert(&index_of(ss)->dir, p);
+    subject_shortcuts_fit(&index_of(ss)->shortcuts, ss->store, index_of(ss)->resident + 1);
     pages_add(&ss->store->pages, &p->page, dirty);
 }
 
@@ -123,13 +124,12 @@ static void class_install(struct page *from, struct page *to)
     struct subject_index *x = index_of(from->of);
     struct subject_page *p = subject_page_of(from);
     subject_dir_replace(&x->dir, p, to == NULL ? NULL : subject_page_of(to));
-    for (size_t i = 0; i < SUBJECT_INDEX_RECENT; i++) {
-        if (x->recent[i] == p) x->recent[i] = NULL;
-    }
+    subject_shortcuts_replace(&x->shortcuts, p, to == NULL ? NULL : subject_page_of(to));
     if (to != NULL) return;
     for (const struct subject_row *row = subject_page_next(p, NULL); row != NULL;
          row = subject_page_next(p, row))
         x->resident -= row->count != 0;
+    subject_shortcuts_fit(&x->shortcuts, from->of->store, x->resident);
 }
 
 static bool has_no_messages(void *ctx, const struct subject_row *row)
@@ -162,14 +162,27 @@ static bool class_empty(const struct page *page)
     return p->rows == 0 && !p->complete;
 }
 
+static int row_order(const void *a, const void *b)
+{
+    return subject_compare(subject_row_text(*(const struct subject_row *const *)a),
+                           subject_row_text(*(const struct subject_row *const *)b));
+}
+
+/* Writes the changed rows in order, which RocksDB's memtable takes faster. */
 static void
 class_write(const struct page *page, struct kv *kv, struct kv_batch *batch, struct writer *scratch)
 {
     const struct subject_page *p = subject_page_of(page);
+    const struct subject_row **rows = check_alloc((p->rows + 1) * sizeof(struct subject_row *));
+    size_t count = 0;
     for (const struct subject_row *row = subject_page_next(p, NULL); row != NULL;
          row = subject_page_next(p, row)) {
-        if (row->epoch == page->epoch) subject_rows_write(kv, batch, page->id, row, scratch);
+        if (row->epoch == page->epoch) rows[count++] = row;
     }
+    qsort(rows, count, sizeof(struct subject_row *), row_order);
+    for (size_t i = 0; i < count; i++)
+        subject_rows_write(kv, batch, page->id, rows[i], scratch);
+    free(rows);
 }
 
 static bool shed_row(void *ctx, const struct subject_row *row)
@@ -207,6 +220,7 @@ static void drop_page(struct subject_page *p)
 void subject_index_close(struct store_stream *ss)
 {
     subject_dir_close(&index_of(ss)->dir, drop_page);
+    subject_shortcuts_fit(&index_of(ss)->shortcuts, ss->store, 0);
     *index_of(ss) = (struct subject_index){0};
 }
 
@@ -291,14 +305,15 @@ subject_index_page(struct store_stream *ss, struct text from, struct text until)
 /* Finds the subject's page and, if it is resident, its row. */
 static struct subject_edit look_up(struct store_stream *ss, uint64_t hash, struct text subject)
 {
-    struct subject_page **recent = &index_of(ss)->recent[hash % SUBJECT_INDEX_RECENT];
-    struct subject_edit e = {.page = *recent};
+    struct subject_shortcuts *shortcuts = &index_of(ss)->shortcuts;
+    struct subject_edit e = {.page = subject_shortcuts_get(shortcuts, hash)};
     if (e.page != NULL) e.row = subject_page_find(e.page, subject_row_hash(hash), subject);
     if (e.row != NULL) {
         e.page->page.referenced = true;
         return e;
     }
-    e.page = *recent = page_at(ss, subject);
+    e.page = page_at(ss, subject);
+    subject_shortcuts_put(shortcuts, hash, e.page);
     e.row = subject_page_find(e.page, subject_row_hash(hash), subject);
     return e;
 }
@@ -383,17 +398,19 @@ void subject_index_prefetch(struct store_stream *const *streams,
                             size_t count)
 {
     struct subject_page *pages[STORE_PREFETCH_MAX];
-    uint32_t hashes[STORE_PREFETCH_MAX];
+    uint64_t hashes[STORE_PREFETCH_MAX];
     size_t found = 0;
     CHECK(count <= STORE_PREFETCH_MAX);
     for (size_t i = 0; i < count; i++) {
-        struct subject_index *x = index_of(streams[i]);
-        struct subject_page *p = subject_dir_floor(&x->dir, subjects[i]);
-        if (p == NULL) continue;
-        uint64_t hash = subjects_hash(streams[i], subjects[i]);
-        __builtin_prefetch(p);
-        x->recent[hash % SUBJECT_INDEX_RECENT] = pages[found] = p;
-        hashes[found++] = subject_row_hash(hash);
+        const struct subject_shortcuts *t = &index_of(streams[i])->shortcuts;
+        hashes[i] = subjects_hash(streams[i], subjects[i]);
+        if (t->handles != NULL) __builtin_prefetch(&t->handles[hashes[i] & t->hash_mask]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        pages[found] = subject_shortcuts_get(&index_of(streams[i])->shortcuts, hashes[i]);
+        if (pages[found] == NULL) continue;
+        __builtin_prefetch(pages[found]);
+        hashes[found++] = subject_row_hash(hashes[i]);
     }
     for (size_t i = 0; i < found; i++)
         __builtin_prefetch(&pages[i]->slots[hashes[i] & pages[i]->slot_mask]);

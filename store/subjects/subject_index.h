@@ -8,15 +8,13 @@
 
 #include "store/subjects/subject_dir.h"
 #include "store/subjects/subject_rows.h"
-
-#define SUBJECT_INDEX_RECENT 32
+#include "store/subjects/subject_shortcuts.h"
 
 struct subject_index {
     struct subject_dir dir;
     uint64_t count;    /* Subjects with messages. */
     uint64_t resident; /* Those of them in memory. If all are, no read is needed. */
-    /* Pages in which subjects were found lately, by hash. A hit saves the directory search. */
-    struct subject_page *recent[SUBJECT_INDEX_RECENT];
+    struct subject_shortcuts shortcuts;
 };
 
 /* A row that may be changed, and its page. */

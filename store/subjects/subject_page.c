@@ -8,7 +8,6 @@
 #define HEAD_BYTES 8 /* Unused, so that no row has the offset 0. */
 #define DATA_BYTES_MIN 128
 #define SLOTS_MIN 8
-#define OVERHEAD_BYTES 112 /* Headers of four allocations, and the directory's entry. */
 
 static uint32_t padded(uint32_t bytes)
 {
@@ -99,12 +98,6 @@ void subject_page_free(struct page *page)
     free(p->data);
     free(p->slots);
     free(p);
-}
-
-uint64_t subject_page_bytes(const struct subject_page *p)
-{
-    return sizeof *p + p->max + (p->slot_mask + 1) * sizeof *p->slots + p->low.bytes +
-           OVERHEAD_BYTES;
 }
 
 struct subject_row *

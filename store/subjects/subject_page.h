@@ -48,7 +48,11 @@ struct subject_page *subject_page_new(struct store_stream *of, const struct page
 /* The two functions that all classes of subject pages share. */
 struct page *subject_page_clone(const struct page *from);
 void subject_page_free(struct page *p);
-uint64_t subject_page_bytes(const struct subject_page *p);
+static inline uint64_t subject_page_bytes(const struct subject_page *p)
+{
+    const uint64_t overhead = 112; /* Headers of four allocations, and the directory's entry. */
+    return sizeof *p + p->max + (p->slot_mask + 1) * sizeof *p->slots + p->low.bytes + overhead;
+}
 
 struct subject_row *
 subject_page_find(const struct subject_page *p, uint32_t hash, struct text subject);

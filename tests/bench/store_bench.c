@@ -1,5 +1,6 @@
 /* store_bench.c - CPU per message of the store's paths, on real RocksDB in a temporary folder.
- *   store_bench [messages] [streams] [subjects] [payload bytes] [append|kv|queue]
+ *   store_bench [messages] [streams] [subjects] [payload bytes] [append|kv|queue] [budget in MiB]
+ * With a budget it also prints the CPU time and memory of each million messages.
  * kv: one message per subject is kept; queue: 1,000 messages are in flight, acked in order.
  * CPU is the whole process's, with the worker and RocksDB's threads; apply is the loop's own. */
 #include <malloc.h>
@@ -24,6 +25,8 @@ struct bench {
     uint64_t entry_used;
     bool flushing, finishing, kv, queue;
     double apply_cpu;
+    uint64_t budget_mib;
+    double million_cpu; /* When the current million began. */
 };
 
 static double cpu(clockid_t clock)
@@ -103,11 +106,32 @@ static void entry(struct bench *b)
     slice_release(&payload);
 }
 
+static long resident_kib(void)
+{
+    long kib = 0;
+    char line[128];
+    FILE *f = fopen("/proc/self/status", "r");
+    while (f != NULL && fgets(line, sizeof line, f) != NULL)
+        if (strncmp(line, "VmRSS:", 6) == 0) kib = strtol(line + 6, NULL, 10);
+    if (f != NULL) fclose(f);
+    return kib;
+}
+
+static void report_million(struct bench *b)
+{
+    double now = cpu(CLOCK_PROCESS_CPUTIME_ID);
+    printf("million %lu: %.2f s CPU, %ld MiB resident\n", b->sent / 1000000, now - b->million_cpu,
+           resident_kib() / 1024);
+    b->million_cpu = now;
+}
+
 static void turn(struct env_defer *d)
 {
     struct bench *b = CONTAINER_OF(d, struct bench, turn);
     bool busy = store_busy(b->store);
+    uint64_t millions = b->sent / 1000000;
     if (!busy) entry(b);
+    if (b->budget_mib != 0 && b->sent / 1000000 != millions) report_million(b);
     if (store_flush_due(b->store)) flush_start(b);
     if (b->sent < b->messages) {
         if (busy) {
@@ -153,21 +177,12 @@ static void open_store(struct bench *b, const char *dir)
 {
     struct kv *kv;
     b->env = env_uv_new();
-    if (kv_rocks_open(b->env, dir, MIB(64), &kv) != 0) abort();
-    struct store_options o = {.env = b->env, .kv = kv, .budget_bytes = GIB(1)};
+    uint64_t budget = b->budget_mib == 0 ? GIB(1) : MIB(b->budget_mib);
+    if (kv_rocks_open(b->env, dir, b->budget_mib == 0 ? MIB(64) : budget / 4, &kv) != 0) abort();
+    struct store_options o = {.env = b->env, .kv = kv, .budget_bytes = budget};
     struct store_at at;
     if (store_open(&o, &b->store, &at) != 0) abort();
-}
-
-static long resident_kib(void)
-{
-    long kib = 0;
-    char line[128];
-    FILE *f = fopen("/proc/self/status", "r");
-    while (f != NULL && fgets(line, sizeof line, f) != NULL)
-        if (strncmp(line, "VmRSS:", 6) == 0) kib = strtol(line + 6, NULL, 10);
-    if (f != NULL) fclose(f);
-    return kib;
+    store_upgrade(b->store);
 }
 
 static void reopen(struct bench *b, const char *dir)
@@ -194,9 +209,11 @@ int main(int argc, char **argv)
     struct bench b = {.messages = arg(argc, argv, 1, 5000000),
                       .streams_count = arg(argc, argv, 2, 1),
                       .subjects = arg(argc, argv, 3, 1),
-                      .payload = arg(argc, argv, 4, 128)};
+                      .payload = arg(argc, argv, 4, 128),
+                      .budget_mib = arg(argc, argv, 6, 0)};
     b.kv = argc > 5 && strcmp(argv[5], "kv") == 0;
     b.queue = argc > 5 && strcmp(argv[5], "queue") == 0;
+    (void)mallopt(M_ARENA_MAX, 2); /* As the server does. */
     char dir[] = "/tmp/store_bench.XXXXXX";
     if (mkdtemp(dir) == NULL) return 1;
     open_store(&b, dir);

@@ -104,6 +104,13 @@ bool step_env_run(struct env *e)
     return true;
 }
 
+struct env_job *step_env_run_only(struct env *e)
+{
+    struct env_job *job = CONTAINER_OF(list_pop_front(&self(e)->jobs), struct env_job, node);
+    job->run(job);
+    return job;
+}
+
 void step_env_run_all(struct env *e)
 {
     while (step_env_run(e))

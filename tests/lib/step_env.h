@@ -9,6 +9,8 @@ struct env *step_env_new(uint64_t seed);
 void step_env_free(struct env *e);
 /* Runs the oldest waiting job and its done; false: none waits. */
 bool step_env_run(struct env *e);
+/* Runs the oldest waiting job, and leaves its done to the caller. */
+struct env_job *step_env_run_only(struct env *e);
 void step_env_run_all(struct env *e);
 /* Runs all jobs that wait, and only then what is to be done after each: the loop was busy. */
 void step_env_run_late(struct env *e);
