@@ -15,7 +15,7 @@ from pathlib import Path
 
 import servers
 from containers import Container, Engine, Spec
-from shell import run
+from shell import attempt, run
 
 IMAGE_ENTRYPOINT = ["nats-server"]
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -133,7 +133,9 @@ class Pod:
 
     def terminate(self) -> None:
         hook = self.main["lifecycle"]["preStop"]["exec"]["command"]
-        run(*self.container.enter(), *hook, env=self.container.variables)
+        done = attempt(*self.container.enter(), *hook, env=self.container.variables)
+        # A node without clients exits at once, and the kernel then kills the hook with the container.
+        assert done.returncode in (0, -signal.SIGKILL), done.stderr
         self.container.send_signal(signal.SIGTERM)
         status = self.container.process.wait(self.spec.get("terminationGracePeriodSeconds", 30))
         assert status == 0, self.container.log()[-3000:]
