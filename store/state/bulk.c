@@ -185,14 +185,21 @@ bool stream_settling(struct stream *s)
 
 /* ---- sweeps ---- */
 
-/* Returns whether the subject has too many messages. A sweep meets the oldest ones first. */
-static bool surplus(struct stream *s, struct text subject)
+/* Returns whether the message is the oldest of a subject that has too many. A sweep can start in
+ * the middle of the stream, or be past older messages when the limit is lowered. It must then leave
+ * the newer ones alone, and the sweep from the start that the lowered limit requests removes the
+ * right ones. */
+static bool surplus(struct stream *s, const struct store_head *m)
 {
     struct store_subject row;
     if (s->config.max_msgs_per_subject <= 0) return false;
-    int rc = store_subject_get(s->store, subject, &row);
+    int rc = store_subject_get(s->store, m->subject, &row);
     apply_read(rc);
-    return rc == 0 && row.count > (uint64_t)s->config.max_msgs_per_subject;
+    if (rc != 0 || row.count <= (uint64_t)s->config.max_msgs_per_subject) return false;
+    if (!limited(s) || row.first == m->seq) return true;
+    stream_seq first = 0;
+    apply_read(store_subject_first(s->store, m->subject, &first));
+    return first == m->seq;
 }
 
 /* Sweeps [from, end) while the allowance lasts. Returns where the next piece starts. */
@@ -212,7 +219,7 @@ static stream_seq sweep_piece(struct stream *s, stream_seq from, stream_seq end)
         }
         if (!bulk_allowed(s)) return m.seq;
         from = m.seq + 1;
-        if (surplus(s, m.subject) || retention_obsolete(s, m.seq, m.subject))
+        if (surplus(s, &m) || retention_obsolete(s, m.seq, m.subject))
             (void)apply_remove(s, from - 1, NULL);
         else
             bulk_charge(s, 1, m.bytes);
