@@ -384,6 +384,7 @@ copy_origin(const struct source_apply *source, const struct command_copy *comman
 
 static void copy_source(struct copy *c, uint64_t max)
 {
+    if (source_waits_for(c->from)) return;
     source_attach(c->source, c->from);
     c->consumer = source_consumer(c->source, c->from);
     if (c->consumer != NULL) {

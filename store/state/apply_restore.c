@@ -22,6 +22,8 @@
 /* From this level on a restore keeps message ids, given-up messages, the positions of sources and a
  * consumer's start beyond the end. */
 #define LEVEL_RESTORE_ALL 4
+#define POSITIONS_MAX ((size_t)10000) /* A stream's sources, and as many removed ones. */
+#define POSITION_BYTES 16
 #define SEQ_END INT64_MAX /* numbers of a backup lie below it, so those that follow never wrap */
 
 /* What keeps the stream as it is until all is there. */
@@ -192,31 +194,76 @@ static int restore_end(struct apply *a, struct stream *s, struct reader r)
     struct store_counts counts = stream_counts(s);
     if (r.bad || reader_left(&r) != 0 || last < counts.last || last >= SEQ_END)
         return apply_fail(a, JS_STREAM_RESTORE, "the end is malformed");
-    if (messages != counts.msgs)
+    bool counted = messages != BACKUP_UNCOUNTED || state_level(a->state) < LEVEL_BACKUP;
+    if (counted && messages != counts.msgs)
         return apply_fail(a, JS_STREAM_RESTORE, "%" PRIu64 " of %" PRIu64 " messages are there",
                           counts.msgs, messages);
     store_skip_to(s->store, last);
     return 0;
 }
 
-static int restore_record(struct apply *a, struct stream *s, uint8_t kind, struct reader r)
+static int restore_stream(struct apply *a, struct stream *s, struct reader r)
 {
-    if (kind == BACKUP_MESSAGE) return restore_message(a, s, r);
-    if (kind == BACKUP_CONSUMER) return restore_consumer(a, s, r);
-    return restore_end(a, s, r);
+    int64_t created_ns = reader_i64(&r);
+    struct text last_id = reader_text32(&r);
+    if (r.bad || created_ns <= 0 || last_id.bytes > LIMIT_HEADER_BYTES ||
+        reader_left(&r) > POSITIONS_MAX * POSITION_BYTES)
+        return apply_fail(a, JS_STREAM_RESTORE, "the stream's record is malformed");
+    s->created_ns = created_ns;
+    apply_publish_remember(s, last_id, 1, a->state->now_ns);
+    dedup_expire(&s->apply->dedup, INT64_MAX, UINT64_MAX);
+    while (reader_left(&r) != 0) {
+        uint64_t identity = reader_u64(&r);
+        stream_seq seq = reader_u64(&r);
+        if (r.bad || seq >= SEQ_END)
+            return apply_fail(a, JS_STREAM_RESTORE, "a source's position is malformed");
+        sources_restore_position(s, identity, seq);
+    }
+    return 0;
 }
+
+static int restore_ids(struct apply *a, struct stream *s, struct reader r)
+{
+    struct text entries = {.at = (const char *)r.at, .bytes = reader_left(&r)};
+    if (dedup_import(&s->apply->dedup, entries, a->state->now_ns) == 0) return 0;
+    return apply_fail(a, JS_STREAM_RESTORE, "a message id is malformed");
+}
+
+static int restore_gone(struct apply *a, struct stream *s, struct reader r)
+{
+    stream_seq first = reader_u64(&r);
+    struct store_counts counts = stream_counts(s);
+    if (r.bad || reader_left(&r) % sizeof first != 0 ||
+        reader_left(&r) > BACKUP_GONE_MAX * sizeof first)
+        return apply_fail(a, JS_STREAM_RESTORE, "a list of deleted messages is malformed");
+    if (first > counts.last) first = counts.last + 1;
+    if (first > counts.first && list_empty(&s->apply->bulk.removals))
+        bulk_remove(s, TEXT(""), first);
+    while (reader_left(&r) != 0) {
+        stream_seq seq = reader_u64(&r);
+        if (store_has(s->store, seq)) (void)apply_remove(s, seq, NULL);
+    }
+    return 0;
+}
+
+static int (*const restore_record[])(struct apply *a, struct stream *s, struct reader r) = {
+    [BACKUP_CONSUMER] = restore_consumer, [BACKUP_MESSAGE] = restore_message,
+    [BACKUP_END] = restore_end,           [BACKUP_STREAM] = restore_stream,
+    [BACKUP_IDS] = restore_ids,           [BACKUP_GONE] = restore_gone,
+};
 
 static void restore_records(struct apply *a, struct stream *s, struct text records)
 {
     while (records.bytes != 0) {
         size_t bytes;
         uint8_t kind;
-        if (backup_record(records, &bytes, &kind) != 0 || bytes == 0) {
+        if (backup_record(records, &bytes, &kind) != 0 || bytes == 0 ||
+            (kind > BACKUP_END && state_level(a->state) < LEVEL_BACKUP)) {
             (void)apply_fail(a, JS_STREAM_RESTORE, "a record is malformed");
             break;
         }
         struct reader r = reader_of(records.at + BACKUP_RECORD_BYTES, bytes - BACKUP_RECORD_BYTES);
-        if (restore_record(a, s, kind, r) != 0) break;
+        if (restore_record[kind](a, s, r) != 0) break;
         records.at += bytes;
         records.bytes -= bytes;
     }
@@ -305,6 +352,7 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
     } else if (may_come_back(a, s->account, &config) && consumers_fit(a, s, &config) == 0) {
         s->apply->restoring = false;
         settle_consumers(s);
+        sources_attach_readers(s);
         apply_stream_change(s, &config);
         a->result.stream = s;
         a->result.created = true;

@@ -63,7 +63,6 @@ apply_stream_make(struct state *state, struct text account_name, struct stream_c
     s->store = store_stream_new(state->store, account->id, s->id, first, history);
     state_link_stream(state, s);
     sources_attach_own(s);
-    sources_attach_readers(s);
     apply_dirty_stream(s);
     return s;
 }
@@ -181,6 +180,7 @@ void apply_stream_create(struct apply *a, struct reader fields)
     } else if (apply_stream_open(a, &config) == 0 &&
                apply_stream_check(a, c.account, &config) == 0) {
         s = apply_stream_make(a->state, c.account, &config);
+        sources_attach_readers(s);
         a->stream = s->id;
         a->result.stream = s;
         a->result.created = true;

@@ -185,3 +185,28 @@ int dedup_load(struct dedup *d, uint64_t chunk, struct text value)
     }
     return 0;
 }
+
+/* ---- backups ---- */
+
+void dedup_export(const struct dedup *d, void (*each)(void *ctx, struct text entries), void *ctx)
+{
+    for (const struct dedup_chunk *c = d->first; c != NULL; c = c->next) {
+        size_t from = c == d->first ? d->head % CHUNK_ENTRIES : 0;
+        each(ctx, (struct text){.at = (const char *)(c->entries + from),
+                                .bytes = (c->count - from) * sizeof(struct entry)});
+    }
+}
+
+int dedup_import(struct dedup *d, struct text entries, int64_t now_ns)
+{
+    if (entries.bytes % sizeof(struct entry) != 0) return E_MALFORMED;
+    for (size_t at = 0; at < entries.bytes; at += sizeof(struct entry)) {
+        struct entry e;
+        memcpy(&e, entries.at + at, sizeof e);
+        if (e.seq == 0 || e.time_ns <= 0) return E_MALFORMED;
+        if (e.time_ns > now_ns) e.time_ns = now_ns;
+        if (d->head != d->tail && e.time_ns < dedup_newest(d)) e.time_ns = dedup_newest(d);
+        put_entry(d, e);
+    }
+    return 0;
+}

@@ -46,3 +46,8 @@ void dedup_drop(struct dedup *d, struct dedup_rows rows);
 /* At start-up: head, then the rows in order. E_CORRUPT. */
 void dedup_load_head(struct dedup *d, uint64_t head);
 NODISCARD int dedup_load(struct dedup *d, uint64_t chunk, struct text value);
+
+/* Passes the window to `each` in pieces, oldest first, as entries of a row. */
+void dedup_export(const struct dedup *d, void (*each)(void *ctx, struct text entries), void *ctx);
+/* Adds exported entries, with times no later than now_ns. Errors: E_MALFORMED. */
+NODISCARD int dedup_import(struct dedup *d, struct text entries, int64_t now_ns);

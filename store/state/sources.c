@@ -128,14 +128,20 @@ static void mirror_align(struct stream *s, const struct stream *origin, stream_s
     if (start > stream_counts(s).last) store_skip_to(s->store, start);
 }
 
+bool source_waits_for(const struct stream *origin)
+{
+    return stream_restoring(origin) && full_rules(origin);
+}
+
 void source_attach(struct source_apply *source, struct stream *origin)
 {
     struct stream *s = source->stream;
-    if (source->origin == origin->id) return;
+    if (source->origin == origin->id || source_waits_for(origin)) return;
     source_leave(source);
     /* A recreated origin is read from its beginning. A position from a backup names no origin, and
      * belongs to an earlier one if this one hasn't reached it. */
     bool beyond = source->seq > stream_counts(origin).last && !stream_restoring(origin);
+    bool restored = source->origin == 0 && source->seq != 0 && !beyond;
     if (source->origin != 0 || beyond) {
         source->seq = 0;
     } else if (source->seq == 0) {
@@ -143,7 +149,8 @@ void source_attach(struct source_apply *source, struct stream *origin)
     }
     source->origin = origin->id;
     source_link(source);
-    if (s->config.mirror_count != 0 && full_rules(s)) mirror_align(s, origin, source->seq);
+    if (s->config.mirror_count != 0 && full_rules(s) && !restored)
+        mirror_align(s, origin, source->seq);
     apply_dirty_stream(s);
 }
 
@@ -236,6 +243,11 @@ void sources_restore(struct stream *s, struct text header_value)
         seq = seq * 10 + (stream_seq)(digits.at[i] - '0');
     }
     former_put(s->apply, (struct source_former){shown_identity(name, shown), 0, seq});
+}
+
+void sources_restore_position(struct stream *s, uint64_t identity, stream_seq seq)
+{
+    former_put(s->apply, (struct source_former){identity, 0, seq});
 }
 
 /* Returns the position that a restore found for the source, unless its messages can't be told from
@@ -363,7 +375,7 @@ stream_source_info(const struct stream *s, size_t i, const struct stream *origin
     info.lag = last > position ? last - position : 0;
     info.due = info.lag != 0 || (!attached && full_rules(s)) ||
                (c != NULL && c->ack_floor.sseq < position);
-    info.due &= info.error == JS_OK;
+    info.due &= info.error == JS_OK && !source_waits_for(origin);
     info.missed = source->missed;
     info.recreated = s->config.mirror_count != 0 &&
                      (source->missed != 0 || last < stream_counts(s).last) &&

@@ -45,10 +45,15 @@ void sources_configure(struct stream *s);
 void sources_attach_own(struct stream *s);
 /* Attaches the mirrors and sources of the account that name this new stream. */
 void sources_attach_readers(struct stream *origin);
+/* Returns true for an origin that is being restored. Its readers attach when it is complete: a
+ * restore may break off and start again, and they would take that for a recreated origin. */
+bool source_waits_for(const struct stream *origin);
 /* Attaches one of them; does nothing if it is attached to that origin already. */
 void source_attach(struct source_apply *source, struct stream *origin);
 /* Records the position that a restored message's SOURCE_HEADER gives. */
 void sources_restore(struct stream *s, struct text header_value);
+/* Records the position that a backup gives for the source with this stream_rules_identity. */
+void sources_restore_position(struct stream *s, uint64_t identity, stream_seq seq);
 /* Reports to the stream's origins that it is being deleted. */
 void sources_leave(struct stream *s);
 void sources_free(struct stream *s);

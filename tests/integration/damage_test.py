@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 
+import backups
 import natsraw
 from cluster_test import all_current, contents, make, three
 from members_test import alone, joining, leader_of
@@ -124,7 +125,8 @@ def test_a_backup_waits_for_a_damaged_block(env):
     make(nodes[0])
     fill(nodes[0])
     restart_damaged(nodes[2], damage_block)
-    assert snapshot(nodes[2].client(), "S")[1] == snapshot(nodes[0].client(), "S")[1]
+    repaired, intact = (backups.archived_messages(snapshot(nodes[i].client(), "S")[1]) for i in (2, 0))
+    assert repaired == intact
     assert "repaired: sequences" in nodes[2].log()
 
 

@@ -55,6 +55,8 @@ static const struct api_endpoint api_endpoints[] = {
     {"CONSUMER.LEADER.STEPDOWN.*.*", API_CLUSTER | API_STREAM | API_CONSUMER, "consumer_leader_stepdown_response", api_cluster_stepdown},
     {"META.LEADER.STEPDOWN",         API_CLUSTER | API_SYSTEM,               "meta_leader_stepdown_response",     api_cluster_stepdown},
     {"ACCOUNT.PURGE.*",              API_SYSTEM | API_BODY_NONE | API_TIMELY, "account_purge_response",           api_account_purge},
+    {"ACCOUNT.RESTORE.*",            API_SYSTEM | API_BODY_REQUIRED,         "stream_restore_response",           api_stream_restore},
+    {"ACCOUNT.RESTORABLE",           API_SYSTEM | API_BODY_REQUIRED,         "account_restorable_response",       api_account_restorable},
     {"SERVER.REMOVE",                API_CLUSTER | API_SYSTEM | API_BODY_REQUIRED | API_TIMELY, "meta_server_remove_response", api_cluster_remove_server},
 };
 /* clang-format on */

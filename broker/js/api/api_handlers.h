@@ -14,6 +14,7 @@ void api_stream_delete(struct api_call *c);
 void api_stream_purge(struct api_call *c);
 void api_stream_snapshot(struct api_call *c);
 void api_stream_restore(struct api_call *c);
+void api_account_restorable(struct api_call *c);
 void api_message_get(struct api_call *c);
 void api_message_delete(struct api_call *c);
 void api_consumer_create(struct api_call *c);

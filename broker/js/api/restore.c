@@ -1,13 +1,15 @@
-/* restore.c - STREAM.RESTORE: a stream out of the chunks of a snapshot (5.3).
+/* restore.c - STREAM.RESTORE: builds a stream from the chunks of a backup.
  *
- * The request makes the stream, held back (store/state/apply_restore.c). Each chunk is cut into
- * whole records, which are proposed as they are; its answer comes when they are applied, so a
- * client can't be faster than the log. An empty chunk ends it: the real config takes effect, and
- * the answer shows the stream. Whatever goes wrong, also 5 s without a chunk, deletes what is
- * there.
+ * The request creates the stream without subjects or limits (store/state/apply_restore.c). Chunks
+ * are queued, turned into pieces of records and proposed. A chunk is answered when its last piece
+ * is applied, so a client cannot outrun the log. An empty chunk ends the restore: the real config
+ * takes effect, and the answer shows the stream. An error, or 5 s without a chunk, deletes the
+ * stream.
  *
- * Messages from sources say where they came from. So each source of the restored stream starts
- * behind the last one that is here already, or all of them would come again. */
+ * Two extensions serve Gannet's tools:
+ * - ACCOUNT.RESTORE is the same request for the system account, which names the "account".
+ * - With "resume", the source stream's time of creation, silence or an early empty chunk leave the
+ *   unfinished stream in place. A later request with that time continues after its "last_seq". */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +18,8 @@
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/restore.h"
-#include "broker/js/codec/s2_frames.h"
+#include "broker/js/codec/restore_input.h"
+#include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
 #include "store/base/err.h"
 #include "store/state/backup.h"
@@ -24,8 +27,8 @@
 #include "store/state/stream_rules.h"
 
 #define SILENT_NS (5 * NS_PER_S)
-/* One record that isn't complete, and a chunk. */
-#define PENDING_BYTES_MAX (LIMIT_PAYLOAD_BYTES + MIB(2))
+#define QUEUED_BYTES_MAX (LIMIT_PAYLOAD_BYTES + MIB(2))
+#define FLIGHTS_MAX 8
 #define RESTORE_ID_CHARS 8
 
 struct restore {
@@ -34,51 +37,66 @@ struct restore {
     struct js_account *account;
     struct sub chunks;
     struct wheel_entry silent;
-    uint32_t stream;       /* id */
-    struct writer framed;  /* as they came, not unpacked yet */
-    struct writer pending; /* bytes that aren't a whole record yet */
-    bool headed, ended;    /* the head was seen; an end record */
+    uint32_t stream; /* Its id. */
+    struct restore_input input;
+    struct list queue; /* struct restore_chunk */
+    size_t queued_bytes;
     unsigned flights;
-    bool failed;
-    struct stream_config config; /* as given, but for where sources start */
+    bool resumable;
+    bool working; /* restore_work is on the stack. */
+    bool stopped;
+    struct stream_config config;
+    struct advisory_transfer advisory;
+    struct arena arena; /* Holds the advisory's client. */
     char subject[2 * LIMIT_NAME_BYTES + 64];
+};
+struct restore_chunk {
+    struct list_node node;
+    struct text reply, body; /* Stored after the struct. */
+    bool added;              /* The input has its body. */
 };
 /* An answer that waits for its command. */
 struct restore_flight {
     struct proposal proposal;
     struct restore *restore;
-    struct account *account;
     bool finish;
+    bool last; /* Of its chunk's pieces. */
     size_t reply_bytes;
     char reply[];
 };
 
+static void restore_work(struct restore *r);
+
+/* Frees a stopped restore once nothing refers to it. */
 static void restore_release(struct restore *r)
 {
-    if (r->flights != 0 || !list_linked(&r->node)) return;
-    if (!r->failed) return;
+    if (r->flights != 0 || r->working || !r->stopped) return;
+    for (struct list_node *n; (n = list_pop_front(&r->queue)) != NULL;) {
+        free(CONTAINER_OF(n, struct restore_chunk, node));
+    }
     list_remove(&r->node);
-    writer_free(&r->framed);
-    writer_free(&r->pending);
+    if (r->engine->started) advisory_transfer(r->engine, &r->advisory);
+    arena_free(&r->arena);
+    restore_input_close(&r->input);
     stream_config_free(&r->config);
     free(r);
 }
 
-/* No more chunks; freed when nothing is in flight. */
+/* Accepts no more chunks, and leaves the stream as it is. */
 static void restore_stop(struct restore *r)
 {
-    if (!r->failed) {
+    if (!r->stopped) {
         router_unsubscribe(r->engine->o.router, &r->chunks);
         wheel_stop(r->engine->wheel, &r->silent);
         r->account->restores--;
     }
-    r->failed = true;
+    r->stopped = true;
 }
 
 static void restore_abort(struct restore *r)
 {
     struct command_stream_delete d = {.stream = r->stream};
-    if (r->failed) return;
+    if (r->stopped) return;
     restore_stop(r);
     entry_put_stream_delete(propose_open(r->engine->o.group, 64), &d);
     propose_close(r->engine->o.group, NULL);
@@ -91,7 +109,11 @@ static void restore_silent(struct wheel_entry *w)
         wheel_start_in(r->engine->wheel, w, SILENT_NS);
         return;
     }
-    restore_abort(r);
+    if (r->resumable) {
+        restore_stop(r);
+    } else {
+        restore_abort(r);
+    }
     restore_release(r);
 }
 
@@ -106,9 +128,8 @@ void restore_free(struct engine *e)
 
 /* ---- answers ---- */
 
-/* As a request that makes a stream is answered: with the stream, or why there is none. */
-static void
-restore_answer(struct restore *r, struct account *a, struct text to, const struct apply_result *res)
+/* Answers with the stream or the error, as STREAM.CREATE does. */
+static void restore_answer(struct restore *r, struct text to, const struct apply_result *res)
 {
     struct api_answer out;
     struct text none = {0};
@@ -121,8 +142,20 @@ restore_answer(struct restore *r, struct account *a, struct text to, const struc
     else
         js_info_stream_members(r->engine, res->stream, &out.j, NULL);
     json_out_object_end(&out.j);
-    (void)engine_send(r->engine, a, to, none, none, writer_all(&out.w));
+    (void)engine_send(r->engine, r->chunks.account, to, none, none, writer_all(&out.w));
     writer_free(&out.w);
+}
+
+static void restore_acknowledge(struct restore *r, struct text to)
+{
+    struct text none = {0};
+    if (to.bytes != 0) (void)engine_send(r->engine, r->chunks.account, to, none, none, none);
+}
+
+static void restore_refuse(struct restore *r, struct text to, const char *why)
+{
+    restore_abort(r);
+    restore_answer(r, to, &(struct apply_result){.error = JS_STREAM_RESTORE, .detail = why});
 }
 
 static void restore_done(struct proposal *p, const void *result)
@@ -131,48 +164,43 @@ static void restore_done(struct proposal *p, const void *result)
     const struct apply_result *res = result;
     struct restore *r = f->restore;
     struct engine *e = r->engine;
-    struct text to = {.at = f->reply, .bytes = f->reply_bytes}, none = {0};
-    r->flights--;
+    struct text to = {.at = f->reply, .bytes = f->reply_bytes};
     if (e->started && res->error != JS_OK) {
-        restore_answer(r, f->account, to, res);
         restore_abort(r);
+        restore_answer(r, to, res);
     } else if (e->started && f->finish) {
-        restore_answer(r, f->account, to, res);
         restore_stop(r);
-    } else if (e->started) {
-        (void)engine_send(e, f->account, to, none, none, none);
+        restore_answer(r, to, res);
+    } else if (e->started && f->last) {
+        restore_acknowledge(r, to);
     }
-    restore_release(r);
+    r->flights--;
+    if (e->started && !r->stopped) wheel_start_in(e->wheel, &r->silent, SILENT_NS);
+    restore_work(r);
     engine_drop(e);
     free(f);
 }
 
-/* ---- chunks ---- */
-
 static void
-restore_propose(struct restore *r, const struct message *m, const struct command_restore *c)
+restore_propose(struct restore *r, struct text reply, const struct command_restore *c, bool last)
 {
     struct engine *e = r->engine;
-    struct restore_flight *f = check_alloc(sizeof *f + m->reply.bytes);
+    struct restore_flight *f = check_alloc(sizeof *f + reply.bytes);
     f->proposal.done = restore_done;
     f->restore = r;
-    f->account = m->account;
     f->finish = c->step == RESTORE_FINISH;
-    f->reply_bytes = m->reply.bytes;
-    if (m->reply.bytes != 0) memcpy(f->reply, m->reply.at, m->reply.bytes);
+    f->last = last;
+    f->reply_bytes = reply.bytes;
+    if (reply.bytes != 0) memcpy(f->reply, reply.at, reply.bytes);
     r->flights++;
     engine_hold(e);
     entry_put_restore(propose_open(e->o.group, c->records.bytes + c->config.bytes + 64), c);
     propose_close(e->o.group, &f->proposal);
 }
 
-static int restore_unpack(struct restore *r, struct text chunk)
-{
-    writer_put(&r->framed, chunk.at, chunk.bytes);
-    return s2_frames_take(&r->framed, &r->pending);
-}
-
-/* ---- where sources go on ---- */
+/* ---- where sources continue ----
+ * Below LEVEL_BACKUP apply keeps no positions from a backup. So the config is changed to start each
+ * source after its last restored message; otherwise all would be copied again. */
 
 /* The next word of a line; empty: none is left. */
 static struct text take_word(struct text *line)
@@ -234,173 +262,266 @@ static void note_message(struct restore *r, struct text record)
     if (!in.bad && header.bytes != 0) note_source(r, header);
 }
 
-/* How many bytes of what is pending are whole records. */
-static int restore_whole(struct restore *r, size_t *whole)
+static void note_sources(struct restore *r, struct text records)
 {
-    struct text t = writer_all(&r->pending);
-    *whole = 0;
-    if (!r->headed) {
-        if (t.bytes < BACKUP_HEAD_BYTES) return 0;
-        if (memcmp(t.at, "GNTB\1\0\0\0", BACKUP_HEAD_BYTES) != 0) return E_MALFORMED;
-        r->headed = true;
-        r->pending.bytes -= BACKUP_HEAD_BYTES;
-        memmove(r->pending.base, r->pending.base + BACKUP_HEAD_BYTES, r->pending.bytes);
-        t.bytes = r->pending.bytes;
+    size_t bytes = 0;
+    uint8_t kind = 0;
+    if (r->config.source_count == 0 || state_level(r->engine->o.state) >= LEVEL_BACKUP) return;
+    while (backup_record(records, &bytes, &kind) == 0 && bytes != 0) {
+        if (kind == BACKUP_MESSAGE) note_message(r, (struct text){records.at, bytes});
+        records = (struct text){records.at + bytes, records.bytes - bytes};
     }
-    while (t.bytes != 0) {
-        size_t bytes;
-        uint8_t kind;
-        if (r->ended || backup_record(t, &bytes, &kind) != 0) return E_MALFORMED;
-        if (bytes == 0) break;
-        if (kind == BACKUP_END) r->ended = true;
-        if (kind == BACKUP_MESSAGE && r->config.source_count != 0)
-            note_message(r, (struct text){.at = t.at, .bytes = bytes});
-        *whole += bytes;
-        t.at += bytes;
-        t.bytes -= bytes;
-    }
-    return 0;
 }
 
-static void restore_refuse(struct restore *r, const struct message *m, const char *why)
-{
-    const struct apply_result refused = {.error = JS_STREAM_RESTORE, .detail = why};
-    restore_answer(r, m->account, m->reply, &refused);
-    restore_abort(r);
-    restore_release(r);
-}
+/* ---- chunks ---- */
 
-static void restore_finish(struct restore *r, const struct message *m)
+static void restore_finish(struct restore *r, struct text reply)
 {
     struct command_restore c = {.step = RESTORE_FINISH, .stream = r->stream};
     struct json_out j;
     struct writer w;
+    if (!r->input.ended && r->resumable) {
+        restore_stop(r);
+        restore_acknowledge(r, reply);
+        return;
+    }
+    if (!r->input.ended) {
+        restore_refuse(r, reply, "the backup isn't complete");
+        return;
+    }
     writer_init(&w, KIB(1));
     json_out_init(&j, &w, false);
     stream_config_encode(&r->config, &j, NULL);
     c.config = writer_all(&w);
-    restore_propose(r, m, &c);
+    restore_propose(r, reply, &c, true);
     writer_free(&w);
 }
 
-static bool restore_chunk(struct sub *sub, const struct message *m)
+/* Proposes the next piece of a chunk. Returns true if that was its last. */
+static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
+{
+    struct command_restore c = {.step = RESTORE_RECORDS, .stream = r->stream};
+    if (chunk->body.bytes == 0) {
+        restore_finish(r, chunk->reply);
+        return true;
+    }
+    if (!chunk->added) restore_input_add(&r->input, chunk->body);
+    chunk->added = true;
+    const char *why = restore_input_next(&r->input, &c.records);
+    if (why != NULL) {
+        restore_refuse(r, chunk->reply, why);
+        return true;
+    }
+    bool last = !restore_input_more(&r->input);
+    note_sources(r, c.records);
+    if (last && c.records.bytes == 0) {
+        restore_acknowledge(r, chunk->reply);
+    } else {
+        restore_propose(r, chunk->reply, &c, last); /* An empty piece yields to other clients. */
+    }
+    return last;
+}
+
+/* May free the restore. An answer can arrive here as another chunk, hence `working`. */
+static void restore_work(struct restore *r)
+{
+    if (r->working) return;
+    r->working = true;
+    while (!r->stopped && r->flights < FLIGHTS_MAX && !list_empty(&r->queue)) {
+        struct restore_chunk *chunk =
+            CONTAINER_OF(list_first(&r->queue), struct restore_chunk, node);
+        if (!restore_piece(r, chunk)) continue;
+        list_remove(&chunk->node);
+        r->queued_bytes -= sizeof *chunk + chunk->reply.bytes + chunk->body.bytes;
+        free(chunk);
+    }
+    r->working = false;
+    restore_release(r);
+}
+
+static bool restore_receive(struct sub *sub, const struct message *m)
 {
     struct restore *r = sub->owner;
-    struct engine *e = r->engine;
-    struct command_restore c = {.step = RESTORE_RECORDS, .stream = r->stream};
-    struct text none = {0};
-    size_t whole;
-    if (m->deliver.bytes != 0) return false; /* a consumer's delivery: no chunk */
-    wheel_start_in(e->wheel, &r->silent, SILENT_NS);
-    if (m->body.bytes == 0) {
-        if (!r->ended) {
-            restore_refuse(r, m, "the backup isn't complete");
-            return true;
-        }
-        restore_finish(r, m);
-        return true;
-    }
-    if (r->pending.bytes + r->framed.bytes + m->body.bytes > PENDING_BYTES_MAX) {
-        restore_refuse(r, m, "a record is too large");
-        return true;
-    }
-    if (restore_unpack(r, m->body) != 0 || restore_whole(r, &whole) != 0) {
-        restore_refuse(r, m, "not a backup of Gannet's (a nats-server's streams come by gannet import)");
-    } else if (whole == 0) {
-        if (m->reply.bytes != 0) (void)engine_send(e, m->account, m->reply, none, none, none);
+    size_t bytes = sizeof(struct restore_chunk) + m->reply.bytes + m->body.bytes;
+    if (m->deliver.bytes != 0) return false; /* A consumer's delivery is no chunk. */
+    wheel_start_in(r->engine->wheel, &r->silent, SILENT_NS);
+    if (r->queued_bytes + bytes > QUEUED_BYTES_MAX) {
+        restore_refuse(r, m->reply, "too many chunks were sent without waiting for their answers");
     } else {
-        c.records = (struct text){.at = (const char *)r->pending.base, .bytes = whole};
-        restore_propose(r, m, &c);
-        r->pending.bytes -= whole;
-        memmove(r->pending.base, r->pending.base + whole, r->pending.bytes);
+        struct restore_chunk *chunk = check_alloc(bytes);
+        char *at = (char *)(chunk + 1);
+        if (m->reply.bytes != 0) memcpy(at, m->reply.at, m->reply.bytes);
+        if (m->body.bytes != 0) memcpy(at + m->reply.bytes, m->body.at, m->body.bytes);
+        chunk->reply = (struct text){at, m->reply.bytes};
+        chunk->body = (struct text){at + m->reply.bytes, m->body.bytes};
+        list_push_back(&r->queue, &chunk->node);
+        r->queued_bytes += bytes;
+        r->advisory.bytes += m->body.bytes;
     }
+    restore_work(r);
     return true;
 }
 
 /* ---- the request ---- */
 
 struct restore_body {
-    struct text config, state;
+    struct text config, state, account;
+    int64_t resume;
 };
 static const struct json_in_field restore_fields[] = {
     JS_FIELD(restore_body, config, JSON_IN_RAW),
     JS_FIELD(restore_body, state, JSON_IN_RAW),
+    JS_FIELD(restore_body, account, JSON_IN_TEXT),
+    JS_FIELD(restore_body, resume, JSON_IN_I64),
 };
 static const struct json_in_table restore_table = JS_TABLE(restore_body, restore_fields);
 
-static void restore_begun(struct api_call *c, const struct apply_result *res)
+static void restore_announce(struct restore *r, const struct api_call *c, const struct stream *s)
+{
+    r->advisory = (struct advisory_transfer){.kind = ADVISORY_RESTORE_CREATE,
+                                             .account = c->account->account,
+                                             .client = arena_text(&r->arena, api_client(c)),
+                                             .stream = arena_text(&r->arena, s->config.name),
+                                             .start_ns = env_wall_ns(c->engine->o.env)};
+    advisory_transfer(c->engine, &r->advisory);
+    r->advisory.kind = ADVISORY_RESTORE_COMPLETE;
+}
+
+static void restore_open(struct api_call *c, const struct stream *stream)
 {
     struct engine *e = c->engine;
     struct restore_body b = {0};
     struct api_answer a;
-    if (c->account->restores >= JS_TRANSFERS_MAX) { /* asked for at the same moment */
-        struct command_stream_delete d = {.stream = res->stream->id};
-        entry_put_stream_delete(propose_open(e->o.group, 64), &d);
-        propose_close(e->o.group, NULL);
-        api_fail(c, JS_INSUFFICIENT_RESOURCES, "");
-        return;
-    }
-    struct restore *r = check_alloc(sizeof *r);
     struct config_error error;
     char id[24];
-    if (!api_decode(c, &restore_table, &b) ||
-        stream_config_decode(b.config, &r->config, &error) != 0) { /* it could before */
-        free(r);
-        return;
-    }
+    if (!api_decode(c, &restore_table, &b)) return;
+    struct restore *r = check_alloc(sizeof *r);
+    int rc = stream_config_decode(b.config, &r->config, &error);
+    CHECK(rc == 0); /* api_stream_restore has decoded the same bytes. */
     r->engine = e;
     r->account = c->account;
     r->account->restores++;
-    r->stream = res->stream->id;
+    r->stream = stream->id;
+    r->resumable = b.resume != 0;
     r->silent.cb = restore_silent;
-    writer_init(&r->framed, KIB(128));
-    writer_init(&r->pending, KIB(128));
+    restore_input_init(&r->input);
+    list_init(&r->queue);
+    restore_announce(r, c, stream);
     api_nuid(e, id);
-    snprintf(r->subject, sizeof r->subject, "$JS.SNAPSHOT.RESTORE.%.*s.%.*s",
-             (int)c->tokens[0].bytes, c->tokens[0].at, RESTORE_ID_CHARS, id);
+    (void)snprintf(r->subject, sizeof r->subject, "$JS.SNAPSHOT.RESTORE.%.*s.%.*s",
+                   (int)c->tokens[0].bytes, c->tokens[0].at, RESTORE_ID_CHARS, id);
     r->chunks = (struct sub){.account = c->reply_account,
                              .subject = text_of(r->subject),
                              .kind = SUB_ENGINE,
-                             .deliver = restore_chunk,
+                             .deliver = restore_receive,
                              .owner = r};
     router_subscribe(e->o.router, &r->chunks);
     list_push_back(&e->restores, &r->node);
     wheel_start_in(e->wheel, &r->silent, SILENT_NS);
     api_begin(c, &a);
     json_out_string(&a.j, "deliver_subject", r->subject);
+    if (r->resumable) json_out_u64(&a.j, "last_seq", stream_counts(stream).last);
     api_end(c, &a);
+}
+
+static void restore_begun(struct api_call *c, const struct apply_result *res)
+{
+    if (c->account->restores < JS_TRANSFERS_MAX) {
+        restore_open(c, res->stream);
+        return;
+    }
+    /* Other requests took the free places while this one was proposed. */
+    struct command_stream_delete d = {.stream = res->stream->id};
+    entry_put_stream_delete(propose_open(c->engine->o.group, 64), &d);
+    propose_close(c->engine->o.group, NULL);
+    api_fail(c, JS_INSUFFICIENT_RESOURCES, "");
+}
+
+/* Continues an unfinished stream, unless its consumers have arrived: they would be outdated. */
+static bool restore_resume(struct api_call *c, struct text account, int64_t created_ns)
+{
+    const struct stream *s = state_stream(c->engine->o.state, account, c->tokens[0]);
+    if (s == NULL || !stream_restoring(s) || s->created_ns != created_ns || s->consumers.count != 0)
+        return false;
+    LIST_FOREACH_SAFE (n, next, &c->engine->restores) {
+        struct restore *r = CONTAINER_OF(n, struct restore, node);
+        if (r->stream != s->id) continue;
+        restore_stop(r);
+        restore_release(r);
+    }
+    restore_open(c, s);
+    return true;
+}
+
+static bool has_jetstream(const struct api_call *c, struct text name)
+{
+    const struct account *account = accounts_get(c->engine->o.accounts, name);
+    return account != NULL && account->jetstream;
+}
+
+/* Returns the error for a request that cannot start, and sets the level that its config needs. */
+static int restore_refusal(const struct api_call *c,
+                           const struct restore_body *b,
+                           struct config_error *error,
+                           uint8_t *level)
+{
+    bool system = (c->endpoint->flags & API_SYSTEM) != 0;
+    struct stream_config config;
+    if (stream_config_decode(b->config, &config, error) != 0) return error->code;
+    bool named = text_equal(config.name, c->tokens[0]);
+    *level = stream_rules_level(&config);
+    stream_config_free(&config);
+    error->detail[0] = '\0';
+    if (!named) return JS_STREAM_MISMATCH;
+    if (system != (b->account.bytes != 0)) return JS_BAD_REQUEST;
+    if (system && !has_jetstream(c, b->account)) return JS_NOT_ENABLED_FOR_ACCOUNT;
+    if (c->engine->disk_full) return JS_STORAGE_RESOURCES_EXCEEDED;
+    if (c->account->restores >= JS_TRANSFERS_MAX) return JS_INSUFFICIENT_RESOURCES;
+    if ((system || b->resume != 0) && *level < LEVEL_BACKUP) *level = LEVEL_BACKUP;
+    return JS_OK;
 }
 
 void api_stream_restore(struct api_call *c)
 {
     struct restore_body b = {0};
-    struct stream_config config;
     struct config_error error;
+    struct command_restore command = {.step = RESTORE_BEGIN};
     if (!api_decode(c, &restore_table, &b)) return;
-    if (stream_config_decode(b.config, &config, &error) != 0) {
-        api_fail(c, error.code, error.detail);
+    int code = restore_refusal(c, &b, &error, &command.level);
+    if (code != JS_OK) {
+        api_fail(c, code, error.detail);
         return;
     }
-    bool named = text_equal(config.name, c->tokens[0]);
-    uint8_t level = stream_rules_level(&config);
-    stream_config_free(&config);
-    if (!named) {
-        api_fail(c, JS_STREAM_MISMATCH, "");
-        return;
-    }
-    if (c->engine->disk_full) {
-        api_fail(c, JS_STORAGE_RESOURCES_EXCEEDED, "");
-        return;
-    }
-    if (c->account->restores >= JS_TRANSFERS_MAX) {
-        api_fail(c, JS_INSUFFICIENT_RESOURCES, "");
-        return;
-    }
-    struct command_restore command = {.step = RESTORE_BEGIN,
-                                      .account = text_of(c->account->account->name),
-                                      .config = b.config,
-                                      .level = level};
+    command.account = b.account.bytes != 0 ? b.account : text_of(c->account->account->name);
+    command.config = b.config;
+    if (b.resume != 0 && restore_resume(c, command.account, b.resume)) return;
     entry_put_restore(propose_open(c->engine->o.group, b.config.bytes + command.account.bytes + 64),
                       &command);
     api_propose(c, restore_begun);
+}
+
+/* ---- ACCOUNT.RESTORABLE: what `gannet restore` checks before it writes ---- */
+
+struct restorable_body {
+    struct text account, stream;
+};
+static const struct json_in_field restorable_fields[] = {
+    JS_FIELD(restorable_body, account, JSON_IN_TEXT),
+    JS_FIELD(restorable_body, stream, JSON_IN_TEXT),
+};
+static const struct json_in_table restorable_table = JS_TABLE(restorable_body, restorable_fields);
+
+void api_account_restorable(struct api_call *c)
+{
+    struct restorable_body b = {.account = TEXT(""), .stream = TEXT("")};
+    struct state *state = c->engine->o.state;
+    struct api_answer a;
+    if (!api_decode(c, &restorable_table, &b)) return;
+    const struct stream *s = state_stream(state, b.account, b.stream);
+    api_begin(c, &a);
+    json_out_u64(&a.j, "level", state_level(state));
+    json_out_bool(&a.j, "jetstream", has_jetstream(c, b.account));
+    json_out_u64(&a.j, "streams", state_stream_count(state, b.account));
+    if (s != NULL && !stream_restoring(s)) json_out_i64(&a.j, "created", s->created_ns);
+    api_end(c, &a);
 }

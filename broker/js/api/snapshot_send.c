@@ -1,10 +1,13 @@
-/* snapshot_send.c - STREAM.SNAPSHOT: a stream's messages and consumers to a subject, in chunks
- * (5.3).
+/* snapshot_send.c - STREAM.SNAPSHOT: sends a stream's consumers and messages to a subject, in
+ * chunks.
  *
- * Read from this node's own state after a linearizable read, so any node serves it. Consumers are
- * noted when it begins and sent behind the messages: what was pending then is delivered again after
- * a restore, rather than lost. Messages that go meanwhile are left out. The receiver answers each
- * chunk; at most a window of bytes is unanswered. */
+ * Any node serves it from its own state, after a linearizable read. The consumers are recorded at
+ * the start, so a restore redelivers the messages that were pending then. Messages that are deleted
+ * meanwhile are left out. The receiver acknowledges each chunk, and at most a window of bytes is
+ * unacknowledged.
+ *
+ * The format is nats-server's archive. Until every node can restore that (LEVEL_BACKUP), it is the
+ * records of store/state/backup.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +17,10 @@
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/snapshot_send.h"
+#include "broker/js/codec/archive.h"
 #include "broker/js/codec/duration.h"
 #include "broker/js/codec/s2_frames.h"
+#include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
@@ -26,8 +31,8 @@
 #define CHUNK_BYTES_MAX MIB(1)
 #define WINDOW_BYTES MIB(8)
 #define WINDOW_BYTES_MAX MIB(32)
-#define TURN_BYTES MIB(1) /* sent at once; answers bring the next */
-#define FRAME_BYTES KIB(32) /* records are framed when they are so many */
+#define TURN_BYTES MIB(1)          /* sent at once; answers bring the next */
+#define FRAME_BYTES KIB(32)        /* records are framed when they are so many */
 #define INTEREST_NS (2 * NS_PER_S) /* to listen, for a client that does so after the answer */
 #define LOOK_NS (5 * NS_PER_MS)
 #define SILENT_NS (5 * NS_PER_S)
@@ -44,24 +49,36 @@ struct snapshot {
     struct sub acks;
     struct wheel_entry silent; /* before the first chunk: looks whether somebody listens */
     struct mono began;
+    struct advisory_transfer advisory;
+    struct arena arena;  /* Holds the advisory's client. */
     struct mono damaged; /* since when the next chunk waits for a repair; 0: it doesn't */
     struct store_cursor cursor;
-    struct js_read read; /* linked: it waits for a block from disk */
+    struct js_read read;   /* linked: it waits for a block from disk */
     stream_seq next, last; /* last: of the stream when it began */
     uint64_t messages, index;
     struct writer ready, records, consumers; /* not sent yet; not framed; behind the messages */
     size_t sent, unanswered, chunk, window;
+    bool archive;
     bool complete; /* all is in ready */
     char deliver[LIMIT_SUBJECT_BYTES + 1], ack_subject[2 * LIMIT_NAME_BYTES + 64];
     size_t ack_head; /* of ack_subject without its > */
 };
 
-static void snapshot_end(struct snapshot *s, const char *status)
+/* Sends the final status, unless the code is 0, and frees the snapshot. */
+static void snapshot_end(struct snapshot *s, int code, const char *error)
 {
     struct engine *e = s->engine;
     struct text none = {0};
-    if (status != NULL)
+    char status[64];
+    (void)snprintf(status, sizeof status, "NATS/1.0 %d%s%s\r\n\r\n", code, error == NULL ? "" : " ",
+                   error == NULL ? "" : error);
+    if (code != 0) {
         (void)engine_send(e, s->account, text_of(s->deliver), none, text_of(status), none);
+        s->advisory.kind = ADVISORY_SNAPSHOT_COMPLETE;
+        s->advisory.error = error;
+        advisory_transfer(e, &s->advisory);
+    }
+    arena_free(&s->arena);
     router_unsubscribe(e->o.router, &s->acks);
     wheel_stop(e->wheel, &s->silent);
     store_cursor_close(&s->cursor);
@@ -79,7 +96,7 @@ void snapshot_send_free(struct engine *e)
 {
     struct list_node *n;
     while ((n = list_first(&e->snapshots)) != NULL)
-        snapshot_end(CONTAINER_OF(n, struct snapshot, node), NULL);
+        snapshot_end(CONTAINER_OF(n, struct snapshot, node), 0, NULL);
 }
 
 static void snapshot_frame(struct snapshot *s)
@@ -105,12 +122,16 @@ static int snapshot_fill(struct snapshot *s)
         if (rc != 0 && rc != E_NOTFOUND) return rc;
         if (rc == 0 && m.seq <= s->last) {
             s->next = m.seq + 1;
-            backup_put_message(&s->records, &m);
+            (s->archive ? archive_put_message : backup_put_message)(&s->records, &m);
             s->messages++;
             continue;
         }
-        writer_put(&s->records, s->consumers.base, s->consumers.bytes);
-        backup_put_end(&s->records, s->last, s->messages);
+        if (s->archive) {
+            archive_put_end(&s->records);
+        } else {
+            writer_put(&s->records, s->consumers.base, s->consumers.bytes);
+            backup_put_end(&s->records, s->last, s->messages);
+        }
         snapshot_frame(s);
         s->complete = true;
     }
@@ -150,7 +171,7 @@ static void snapshot_damaged(struct snapshot *s)
     if (engine_clustered(s->engine) && now.ns - s->damaged.ns < REPAIR_NS)
         snapshot_timer(s, REPAIR_LOOK_NS);
     else
-        snapshot_end(s, "NATS/1.0 500 message unreadable\r\n\r\n");
+        snapshot_end(s, 500, "message unreadable");
 }
 
 /* s may be gone behind it. */
@@ -162,7 +183,7 @@ static void snapshot_run(struct snapshot *s)
         return;
     }
     if (s->stream->stream == NULL) {
-        snapshot_end(s, "NATS/1.0 500 stream not found\r\n\r\n");
+        snapshot_end(s, 500, "stream not found");
         return;
     }
     while (s->unanswered < s->window && turn < TURN_BYTES) {
@@ -179,13 +200,13 @@ static void snapshot_run(struct snapshot *s)
         size_t before = s->unanswered;
         if (s->ready.bytes == s->sent) break;
         if (!snapshot_chunk(s)) {
-            snapshot_end(s, "NATS/1.0 408 No Interest\r\n\r\n");
+            snapshot_end(s, 408, "No Interest");
             return;
         }
         turn += s->unanswered - before;
     }
     if (s->complete && s->ready.bytes == 0) {
-        snapshot_end(s, "NATS/1.0 204\r\n\r\n");
+        snapshot_end(s, 204, NULL);
         return;
     }
     snapshot_timer(s, SILENT_NS);
@@ -201,7 +222,8 @@ static void snapshot_loaded(struct js_read *r)
  * before: that one throws away what it doesn't know. */
 static void snapshot_start(struct snapshot *s)
 {
-    if (router_named(s->account, text_of(s->deliver)) || env_mono(s->engine->o.env).ns - s->began.ns > INTEREST_NS)
+    if (router_named(s->account, text_of(s->deliver)) ||
+        env_mono(s->engine->o.env).ns - s->began.ns > INTEREST_NS)
         snapshot_run(s);
     else
         snapshot_timer(s, LOOK_NS);
@@ -213,7 +235,7 @@ static void snapshot_silent(struct wheel_entry *w)
     if (s->index == 0 || s->damaged.ns != 0 || list_linked(&s->read.node))
         snapshot_start(s);
     else
-        snapshot_end(s, "NATS/1.0 408 No Flow Response\r\n\r\n");
+        snapshot_end(s, 408, "No Flow Response");
 }
 
 static bool snapshot_acked(struct sub *sub, const struct message *m)
@@ -252,6 +274,21 @@ static size_t within(int64_t asked, size_t otherwise, size_t least, size_t most)
     return (uint64_t)asked > most ? most : (size_t)asked;
 }
 
+static void snapshot_put_start(struct snapshot *s, bool consumers)
+{
+    const struct stream *stream = s->stream->stream;
+    s->archive = state_level(s->engine->o.state) >= LEVEL_BACKUP;
+    if (s->archive) {
+        archive_put_start(&s->records, stream, consumers, env_wall_ns(s->engine->o.env));
+        return;
+    }
+    backup_put_head(&s->records);
+    LIST_FOREACH (n, &stream->consumer_list) {
+        if (consumers)
+            backup_put_consumer(&s->consumers, CONTAINER_OF(n, struct consumer, in_stream));
+    }
+}
+
 static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_body *b)
 {
     struct engine *e = c->engine;
@@ -276,11 +313,7 @@ static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_b
     writer_init(&s->consumers, 256);
     writer_init(&s->records, FRAME_BYTES);
     s2_frames_begin(&s->ready);
-    backup_put_head(&s->records);
-    LIST_FOREACH (n, &stream->consumer_list) {
-        if (!b->no_consumers)
-            backup_put_consumer(&s->consumers, CONTAINER_OF(n, struct consumer, in_stream));
-    }
+    snapshot_put_start(s, !b->no_consumers);
     api_nuid(e, id);
     int n = snprintf(s->ack_subject, sizeof s->ack_subject, "$JS.SNAPSHOT.ACK.%s.%.*s.>",
                      s->stream->name, SNAPSHOT_ID_CHARS, id);
@@ -293,6 +326,24 @@ static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_b
     router_subscribe(e->o.router, &s->acks);
     list_push_back(&e->snapshots, &s->node);
     return s;
+}
+
+static void snapshot_announce(struct snapshot *s, const struct api_call *c)
+{
+    struct writer state;
+    struct json_out j;
+    s->advisory = (struct advisory_transfer){.kind = ADVISORY_SNAPSHOT_CREATE,
+                                             .account = c->account->account,
+                                             .client = arena_text(&s->arena, api_client(c)),
+                                             .stream = text_of(s->stream->name),
+                                             .start_ns = env_wall_ns(c->engine->o.env)};
+    writer_init(&state, KIB(1));
+    json_out_init(&j, &state, false);
+    archive_put_state(c->stream, c->stream->consumers.count, &j);
+    struct advisory_transfer created = s->advisory;
+    created.state = writer_all(&state);
+    advisory_transfer(c->engine, &created);
+    writer_free(&state);
 }
 
 void api_stream_snapshot(struct api_call *c)
@@ -310,6 +361,7 @@ void api_stream_snapshot(struct api_call *c)
         return;
     }
     struct snapshot *s = snapshot_new(c, &b);
+    snapshot_announce(s, c);
     api_begin(c, &a);
     js_info_stream_members(c->engine, c->stream, &a.j, NULL);
     api_end(c, &a); /* the answer goes before the first chunk */

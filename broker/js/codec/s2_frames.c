@@ -1,9 +1,12 @@
 #include "broker/js/codec/s2_frames.h"
 
+#include "broker/js/codec/s2_block.h"
 #include "store/base/err.h"
 #include "store/base/units.h"
 
+#define COMPRESSED 0x00
 #define DATA 0x01
+#define TAKE_BYTES MIB(1)
 #define SKIPPED 0x80 /* from here on */
 #define HEAD_BYTES 4
 #define SUM_BYTES 4
@@ -60,26 +63,43 @@ static int take_one(uint8_t type, const uint8_t *at, size_t bytes, struct writer
 {
     uint32_t sum;
     if (type >= SKIPPED) return 0;
-    if (type != DATA || bytes < SUM_BYTES) return E_MALFORMED;
+    if (type > DATA || bytes < SUM_BYTES) return E_MALFORMED;
+    size_t before = to->bytes;
     memcpy(&sum, at, sizeof sum);
-    if (sum != checksum(at + SUM_BYTES, bytes - SUM_BYTES)) return E_MALFORMED;
-    writer_put(to, at + SUM_BYTES, bytes - SUM_BYTES);
-    return 0;
+    int rc = type == COMPRESSED ? s2_block_decode(at + SUM_BYTES, bytes - SUM_BYTES, to) : 0;
+    if (type == DATA) writer_put(to, at + SUM_BYTES, bytes - SUM_BYTES);
+    if (rc == 0 && sum == checksum(to->base + before, to->bytes - before)) return 0;
+    to->bytes = before;
+    return E_MALFORMED;
+}
+
+/* Returns the size of the frame at an offset, or 0 if it is incomplete. */
+static size_t frame_bytes(const struct writer *from, size_t at)
+{
+    uint32_t head;
+    if (from->bytes - at < HEAD_BYTES) return 0;
+    memcpy(&head, from->base + at, sizeof head);
+    size_t bytes = HEAD_BYTES + (head >> 8);
+    return from->bytes - at < bytes ? 0 : bytes;
+}
+
+bool s2_frames_ready(const struct writer *from)
+{
+    return frame_bytes(from, 0) != 0;
 }
 
 int s2_frames_take(struct writer *from, struct writer *to)
 {
     size_t done = 0;
+    size_t enough = to->bytes + TAKE_BYTES;
     int rc = 0;
-    while (rc == 0 && from->bytes - done >= HEAD_BYTES) {
-        uint32_t head;
-        memcpy(&head, from->base + done, sizeof head);
-        size_t bytes = head >> 8;
-        if (from->bytes - done - HEAD_BYTES < bytes) break;
-        rc = take_one((uint8_t)head, from->base + done + HEAD_BYTES, bytes, to);
-        done += HEAD_BYTES + bytes;
+    while (rc == 0 && to->bytes < enough) {
+        size_t bytes = frame_bytes(from, done);
+        if (bytes == 0) break;
+        rc = take_one(from->base[done], from->base + done + HEAD_BYTES, bytes - HEAD_BYTES, to);
+        done += bytes;
     }
     from->bytes -= done;
-    memmove(from->base, from->base + done, from->bytes);
+    if (done != 0) memmove(from->base, from->base + done, from->bytes);
     return rc;
 }

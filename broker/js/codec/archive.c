@@ -1,0 +1,191 @@
+#include "broker/js/codec/archive.h"
+
+#include <stdio.h>
+
+#include "broker/js/codec/archive_consumer.h"
+#include "store/base/err.h"
+#include "store/base/json_in.h"
+#include "store/base/limits.h"
+#include "store/state/backup.h"
+
+#define STATE_NAME "state.json"
+#define CONSUMER_PREFIX "consumers/"
+#define ENTRY_HEAD_BYTES_MAX 50 /* Five varints. */
+#define JSON_BYTES_MAX MIB(32)
+#define CONSUMERS_BYTES_MAX MIB(256)
+
+/* ---- writing ---- */
+
+void archive_put_message(struct writer *w, const struct store_msg *m)
+{
+    writer_varint(w, m->subject.bytes);
+    writer_varint(w, m->time_ns > 0 ? (uint64_t)m->time_ns << 1 : 0);
+    writer_varint(w, m->seq);
+    writer_varint(w, m->header.bytes);
+    writer_varint(w, m->body.bytes);
+    writer_put(w, m->subject.at, m->subject.bytes);
+    writer_put(w, m->header.at, m->header.bytes);
+    writer_put(w, m->body.at, m->body.bytes);
+}
+
+void archive_put_state(const struct stream *s, uint64_t consumers, struct json_out *j)
+{
+    struct store_counts n = stream_counts(s);
+    json_out_object(j, NULL);
+    json_out_u64(j, "messages", n.msgs);
+    json_out_u64(j, "bytes", n.bytes);
+    json_out_u64(j, "first_seq", n.last == 0 ? 0 : n.first);
+    json_out_time(j, "first_ts", n.first_ns == 0 ? JSON_OUT_TIME_ZERO : n.first_ns);
+    json_out_u64(j, "last_seq", n.last);
+    json_out_time(j, "last_ts", n.last_ns == 0 ? JSON_OUT_TIME_ZERO : n.last_ns);
+    json_out_u64(j, "num_subjects", n.subjects);
+    json_out_u64(j, "num_deleted", n.last + 1 - n.first - n.msgs);
+    json_out_u64(j, "consumer_count", consumers);
+    json_out_object_end(j);
+}
+
+void archive_put_start(struct writer *w, const struct stream *s, bool consumers, int64_t now_ns)
+{
+    struct store_msg entry = {.subject = TEXT(STATE_NAME), .time_ns = now_ns};
+    char name[sizeof CONSUMER_PREFIX + LIMIT_NAME_BYTES];
+    struct writer json;
+    struct json_out j;
+    writer_put(w, ARCHIVE_HEAD, ARCHIVE_HEAD_BYTES);
+    writer_init(&json, KIB(1));
+    json_out_init(&j, &json, false);
+    archive_put_state(s, consumers ? s->consumers.count : 0, &j);
+    entry.body = writer_all(&json);
+    archive_put_message(w, &entry);
+    LIST_FOREACH (n, &s->consumer_list) {
+        if (!consumers) break;
+        const struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
+        (void)snprintf(name, sizeof name, CONSUMER_PREFIX "%.*s", (int)c->name.bytes, c->name.at);
+        json.bytes = 0;
+        json_out_init(&j, &json, false);
+        archive_consumer_write(c, &j);
+        entry.subject = text_of(name);
+        entry.body = writer_all(&json);
+        archive_put_message(w, &entry);
+    }
+    writer_free(&json);
+}
+
+void archive_put_end(struct writer *w)
+{
+    archive_put_message(w, &(struct store_msg){0});
+}
+
+/* ---- reading ---- */
+
+static int refuse(struct archive_reader *a, const char *why)
+{
+    (void)snprintf(a->error, sizeof a->error, "%s", why);
+    return E_MALFORMED;
+}
+
+static struct text text_from(struct reader *r, size_t bytes)
+{
+    return (struct text){.at = (const char *)reader_bytes(r, bytes), .bytes = bytes};
+}
+
+/* Errors: E_AGAIN if the entry is incomplete, E_MALFORMED. */
+static int take_entry(struct text *in, struct store_msg *out)
+{
+    struct reader r = reader_of(in->at, in->bytes);
+    uint64_t name_bytes = reader_varint(&r);
+    uint64_t zigzag = reader_varint(&r);
+    out->time_ns = (zigzag & 1) != 0 ? -1 : (int64_t)(zigzag >> 1);
+    out->seq = reader_varint(&r);
+    uint64_t header_bytes = reader_varint(&r);
+    uint64_t body_bytes = reader_varint(&r);
+    if (r.bad) return in->bytes < ENTRY_HEAD_BYTES_MAX ? E_AGAIN : E_MALFORMED;
+    if (name_bytes > LIMIT_SUBJECT_BYTES || header_bytes > LIMIT_HEADER_BYTES ||
+        body_bytes > (out->seq == 0 ? JSON_BYTES_MAX : LIMIT_PAYLOAD_BYTES))
+        return E_MALFORMED;
+    out->subject = text_from(&r, name_bytes);
+    out->header = text_from(&r, header_bytes);
+    out->body = text_from(&r, body_bytes);
+    if (r.bad) return E_AGAIN;
+    *in = text_from(&r, reader_left(&r));
+    return 0;
+}
+
+struct archived_state {
+    uint64_t last_seq, consumer_count;
+};
+static const struct json_in_field state_fields[] = {
+    {"last_seq", JSON_IN_U64, offsetof(struct archived_state, last_seq), 0, NULL},
+    {"consumer_count", JSON_IN_U64, offsetof(struct archived_state, consumer_count), 0, NULL},
+};
+static const struct json_in_table state_table = {"StreamState", state_fields,
+                                                 ARRAY_COUNT(state_fields),
+                                                 sizeof(struct archived_state), JSON_IN_NO_HAS};
+
+static int read_state(struct archive_reader *a, const struct store_msg *entry)
+{
+    struct arena arena = {0};
+    struct archived_state state = {0};
+    struct json_in_result result;
+    if (!text_equal(entry->subject, TEXT(STATE_NAME)))
+        return refuse(a, "the archive does not start with " STATE_NAME);
+    int rc = json_in_decode(&arena, entry->body, &state_table, &state, &result);
+    arena_free(&arena);
+    if (rc != 0) return refuse(a, STATE_NAME " is malformed");
+    a->started = true;
+    a->last = state.last_seq;
+    a->consumers_left = state.consumer_count;
+    a->time_ns = 1;
+    writer_init(&a->consumers, KIB(1));
+    return 0;
+}
+
+static int read_consumer(struct archive_reader *a, const struct store_msg *entry)
+{
+    size_t prefix = strlen(CONSUMER_PREFIX);
+    if (entry->subject.bytes <= prefix || memcmp(entry->subject.at, CONSUMER_PREFIX, prefix) != 0)
+        return refuse(a, "the archive has fewer consumers than " STATE_NAME " says");
+    if (a->consumers.bytes > CONSUMERS_BYTES_MAX) return refuse(a, "the consumers are too large");
+    struct text name = {entry->subject.at + prefix, entry->subject.bytes - prefix};
+    a->consumers_left--;
+    return archive_consumer_read(name, entry, &a->consumers, a->error, sizeof a->error);
+}
+
+static int read_entry(struct archive_reader *a, struct store_msg *entry, struct writer *records)
+{
+    if (!a->started) return read_state(a, entry);
+    if (a->consumers_left != 0) return read_consumer(a, entry);
+    if (entry->seq != 0) {
+        /* The source's clock may have gone back, but the times of a stream here never do. */
+        if (entry->time_ns < a->time_ns) entry->time_ns = a->time_ns;
+        a->time_ns = entry->time_ns;
+        if (entry->seq > a->last) a->last = entry->seq;
+        a->messages++;
+        backup_put_message(records, entry);
+        return 0;
+    }
+    if (entry->subject.bytes + entry->header.bytes + entry->body.bytes != 0)
+        return refuse(a, "a message has no sequence");
+    writer_put(records, a->consumers.base, a->consumers.bytes);
+    backup_put_end(records, a->last, a->messages);
+    a->ended = true;
+    return 0;
+}
+
+int archive_read(struct archive_reader *a, struct text *in, struct writer *records)
+{
+    while (in->bytes != 0) {
+        struct store_msg entry;
+        if (a->ended) return refuse(a, "data follows the end of the archive");
+        int rc = take_entry(in, &entry);
+        if (rc == E_AGAIN) break;
+        if (rc != 0) return refuse(a, "an entry of the archive is malformed or too large");
+        rc = read_entry(a, &entry, records);
+        if (rc != 0) return rc;
+    }
+    return 0;
+}
+
+void archive_reader_close(struct archive_reader *a)
+{
+    writer_free(&a->consumers);
+}
