@@ -36,11 +36,12 @@ static int base32_value(char c)
     return -1;
 }
 
-static bool base32_decode(struct text text, uint8_t *raw)
+/* Decodes exactly so many bytes, and checks the checksum in the last two. */
+static bool base32_decode(struct text text, uint8_t *raw, size_t raw_bytes)
 {
     uint32_t bits = 0, count = 0;
     size_t bytes = 0;
-    if (text.bytes != NKEY_TEXT_BYTES) return false;
+    if (text.bytes != (raw_bytes * 8 + 4) / 5) return false;
     for (size_t i = 0; i < text.bytes; i++) {
         int value = base32_value(text.at[i]);
         if (value < 0) return false;
@@ -50,16 +51,14 @@ static bool base32_decode(struct text text, uint8_t *raw)
         count -= 8;
         raw[bytes++] = (uint8_t)(bits >> count);
     }
-    return bytes == RAW_BYTES;
+    return crc16(raw, raw_bytes - 2) == (uint16_t)(raw[raw_bytes - 2] | raw[raw_bytes - 1] << 8);
 }
 
 bool nkey_decode(struct text text, struct nkey *out)
 {
     uint8_t raw[RAW_BYTES];
     *out = (struct nkey){0};
-    if (!base32_decode(text, raw)) return false;
-    if (crc16(raw, RAW_BYTES - 2) != (uint16_t)(raw[RAW_BYTES - 2] | raw[RAW_BYTES - 1] << 8))
-        return false;
+    if (!base32_decode(text, raw, sizeof raw)) return false;
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++) {
         if (kinds[i].byte == raw[0]) out->kind = kinds[i].letter;
     }
@@ -143,6 +142,26 @@ bool nkey_verify(const struct nkey *k, struct text message, struct text signatur
         key != NULL && ctx != NULL && EVP_DigestVerifyInit(ctx, NULL, NULL, NULL, key) == 1 &&
         EVP_DigestVerify(ctx, raw, sizeof raw, (const unsigned char *)message.at, message.bytes) ==
             1;
+    EVP_MD_CTX_free(ctx);
+    EVP_PKEY_free(key);
+    return good;
+}
+
+/* A seed has two bytes for its kind: 5 bits for S, 5 for the letter of its key, and 6 zeros. */
+bool nkey_sign(struct text seed, struct text message, struct nkey *k, uint8_t *signature)
+{
+    uint8_t raw[RAW_BYTES + 1] = {0};
+    size_t key_bytes = sizeof k->key;
+    size_t bytes = NKEY_SIGNATURE_BYTES;
+    if (!base32_decode(seed, raw, sizeof raw) || memcmp(seed.at, "SU", 2) != 0) return false;
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, raw + 2, key_bytes);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    k->kind = 'U';
+    bool good = key != NULL && ctx != NULL &&
+                EVP_PKEY_get_raw_public_key(key, k->key, &key_bytes) == 1 &&
+                EVP_DigestSignInit(ctx, NULL, NULL, NULL, key) == 1 &&
+                EVP_DigestSign(ctx, signature, &bytes, (const unsigned char *)message.at,
+                               message.bytes) == 1;
     EVP_MD_CTX_free(ctx);
     EVP_PKEY_free(key);
     return good;

@@ -2,7 +2,7 @@
  * signatures by them.
  *
  * Text: base32 (RFC 4648, without padding) of one byte for the kind, 32 of the key and a CRC-16
- * (XMODEM, low byte first) over those 33: always 56 characters. Seeds are never seen by a server.
+ * (XMODEM, low byte first) over those 33: always 56 characters. Only the tools handle seeds.
  * Source: NATS nkeys; RFC 8032. Thread: any. */
 #pragma once
 
@@ -26,6 +26,8 @@ bool nkey_decode(struct text text, struct nkey *out);
 void nkey_encode(const struct nkey *k, char *out);
 /* signature: base64 as nkey_base64 takes it. */
 bool nkey_verify(const struct nkey *k, struct text message, struct text signature);
+/* Signs with a user's seed, and sets *k to the public key. Returns false for any other text. */
+bool nkey_sign(struct text seed, struct text message, struct nkey *k, uint8_t *signature);
 /* base64 with either alphabet, with or without padding. False: malformed, or more than room. */
 bool nkey_base64(struct text text, uint8_t *out, size_t room, size_t *bytes);
 /* base64 with the URL alphabet, no padding; out has room for 4/3 of bytes, rounded up, and a NUL.

@@ -11,16 +11,19 @@
 #include "store/state/backup.h"
 
 #define CHUNK_BYTES KIB(256)
-#define FRAMES_BYTES 64 /* what s2_frames adds to a chunk, at most */
-#define CHUNKS_OUT 8    /* not answered yet */
+#define FRAMES_BYTES 64    /* what s2_frames adds to a chunk, at most */
+#define CHUNKS_OUT 8       /* not answered yet */
 #define LATEST_NS NS_PER_S /* a chunk goes as it is then: who sends none for 5 s has given up */
 #define CHUNKS_SID 3
+#define NAME_EXISTS "\"err_code\":10130"
 
 struct restore_answer {
     struct text deliver_subject, error;
+    uint64_t last_seq;
 };
 static const struct json_in_field answer_rows[] = {
     {"deliver_subject", JSON_IN_TEXT, offsetof(struct restore_answer, deliver_subject), 0, NULL},
+    {"last_seq", JSON_IN_U64, offsetof(struct restore_answer, last_seq), 0, NULL},
     {"error", JSON_IN_RAW, offsetof(struct restore_answer, error), 0, NULL},
 };
 static const struct json_in_table answer_table = {"restore", answer_rows, ARRAY_COUNT(answer_rows),
@@ -35,29 +38,35 @@ static uint64_t now_ns(void)
 
 int restore_client_begin(struct restore_client *r,
                          struct tool_client *to,
-                         const char *stream,
-                         struct text config)
+                         const struct restore_request *request)
 {
     char subject[512], reply[128];
     struct restore_answer a = {0};
     struct writer w;
+    struct json_out j;
     *r = (struct restore_client){.to = to, .sent_ns = now_ns()};
     writer_init(&r->out, CHUNK_BYTES * 2);
     writer_init(&r->framed, CHUNK_BYTES + FRAMES_BYTES);
     backup_put_head(&r->out);
-    writer_init(&w, config.bytes + 16);
-    writer_put(&w, "{\"config\":", 10);
-    writer_put(&w, config.at, config.bytes);
-    writer_u8(&w, '}');
-    snprintf(subject, sizeof subject, "$JS.API.STREAM.RESTORE.%s", stream);
+    writer_init(&w, KIB(1));
+    json_out_init(&j, &w, false);
+    json_out_object(&j, NULL);
+    json_out_raw(&j, "config", request->config);
+    if (request->account.bytes != 0) json_out_text(&j, "account", request->account);
+    if (request->resume != 0) json_out_i64(&j, "resume", request->resume);
+    json_out_object_end(&j);
+    (void)snprintf(subject, sizeof subject, "$JS.API.%s.RESTORE.%s",
+                   request->account.bytes != 0 ? "ACCOUNT" : "STREAM", request->stream);
     int rc = tool_client_ask(to, &r->answers, subject, writer_all(&w), &answer_table, &a);
     writer_free(&w);
     if (rc == 0 && a.error.bytes != 0) {
-        snprintf(to->error, sizeof to->error, "refused: %.*s", (int)a.error.bytes, a.error.at);
-        rc = E_DENIED;
+        (void)snprintf(to->error, sizeof to->error, "refused: %.*s", (int)a.error.bytes,
+                       a.error.at);
+        rc = strstr(a.error.at, NAME_EXISTS) != NULL ? E_EXISTS : E_DENIED;
     }
+    r->last_seq = a.last_seq;
     r->chunks = a.deliver_subject;
-    snprintf(reply, sizeof reply, "%s.chunk.*", to->inbox);
+    (void)snprintf(reply, sizeof reply, "%s.chunk.*", to->inbox);
     tool_client_subscribe(to, reply, CHUNKS_SID);
     return rc;
 }
@@ -70,18 +79,18 @@ static int restore_answered(struct restore_client *r)
     struct restore_answer a = {0};
     struct json_in_result result;
     do {
-        int rc = tool_client_next(to, TOOL_CLIENT_WAIT_MS, &m);
+        int rc = tool_client_next(to, to->wait_ms, &m);
         if (rc != 0) return rc;
     } while (m.sid != CHUNKS_SID);
     r->unanswered--;
     if (m.status == 503) {
-        snprintf(to->error, sizeof to->error, "the restore is gone");
+        (void)snprintf(to->error, sizeof to->error, "the restore is gone");
         return E_DENIED;
     }
     if (m.body.bytes == 0) return 0;
     int rc = json_in_decode(&r->answers, m.body, &answer_table, &a, &result);
     if (rc == 0 && a.error.bytes == 0) return 0;
-    snprintf(to->error, sizeof to->error, "%.*s", (int)m.body.bytes, m.body.at);
+    (void)snprintf(to->error, sizeof to->error, "%.*s", (int)m.body.bytes, m.body.at);
     return E_DENIED;
 }
 
@@ -102,7 +111,7 @@ static int restore_chunk(struct restore_client *r, const uint8_t *at, size_t byt
     if (!r->begun) s2_frames_begin(&r->framed);
     r->begun = true;
     s2_frames_put(&r->framed, at, bytes);
-    snprintf(reply, sizeof reply, "%s.chunk.x", r->to->inbox);
+    (void)snprintf(reply, sizeof reply, "%s.chunk.x", r->to->inbox);
     int rc = tool_client_publish(r->to, r->chunks, text_of(reply), writer_all(&r->framed));
     r->unanswered++;
     r->sent_ns = now_ns();
@@ -143,7 +152,9 @@ int restore_client_end(struct restore_client *r)
 
 void restore_client_free(struct restore_client *r)
 {
+    if (r->to != NULL && r->to->fd >= 0) tool_client_unsubscribe(r->to, CHUNKS_SID);
     writer_free(&r->out);
     writer_free(&r->framed);
     arena_free(&r->answers);
+    r->to = NULL;
 }

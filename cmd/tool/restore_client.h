@@ -11,19 +11,26 @@ struct restore_client {
     struct writer framed; /* the chunk that is sent */
     struct text chunks;   /* where they go */
     bool begun;           /* the stream of frames */
+    uint64_t last_seq;    /* What the server has from an earlier attempt. */
     unsigned unanswered;
     uint64_t sent_ns; /* when the last chunk went */
     struct arena answers;
 };
 
-/* Errors of all: as tool_client's, with its words; E_DENIED: the server refuses. config: JSON. To
- * be freed also when it fails. */
+struct restore_request {
+    const char *stream;
+    struct text config;  /* JSON. */
+    struct text account; /* For the system account; empty for the client's own. */
+    int64_t resume;      /* The source stream's time of creation (broker/js/api/restore.c), or 0. */
+};
+
+/* All calls fail as those of tool_client do, with E_DENIED if the server refuses, and E_EXISTS if
+ * it has that stream. The client must be freed even if this call fails. */
 NODISCARD int restore_client_begin(struct restore_client *r,
                                    struct tool_client *to,
-                                   const char *stream,
-                                   struct text config);
+                                   const struct restore_request *request);
 /* Sends what has gathered in out, as far as it makes whole chunks, or has waited for a second. */
 NODISCARD int restore_client_flush(struct restore_client *r);
-/* All is in out. 0: the stream is there. */
+/* Sends the rest and completes the stream. Without an end record it pauses a resumable restore. */
 NODISCARD int restore_client_end(struct restore_client *r);
 void restore_client_free(struct restore_client *r);

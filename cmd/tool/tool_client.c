@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/net/tls_blocking.h"
 #include "store/base/err.h"
 #include "store/base/json_out.h"
 #include "store/base/limits.h"
@@ -21,11 +24,12 @@
 #define READ_BYTES KIB(64) /* at most, at once */
 #define LINE_BYTES_MAX KIB(64)
 #define ARGS_MAX 5
+#define SOCKET_WAIT_S 60 /* For a call that blocks in the socket. */
 
 static int client_fail(struct tool_client *c, int rc, const char *what, const char *detail)
 {
-    snprintf(c->error, sizeof c->error, "%s: %s%s%.300s", c->host, what, *detail == 0 ? "" : ": ",
-             detail);
+    (void)snprintf(c->error, sizeof c->error, "%s: %s%s%.300s", c->host, what,
+                   *detail == 0 ? "" : ": ", detail);
     return rc;
 }
 
@@ -38,8 +42,13 @@ static int64_t now_ms(void)
 
 /* ---- bytes ---- */
 
-static int client_flush(struct tool_client *c)
+int tool_client_flush(struct tool_client *c)
 {
+    if (c->tls != NULL && c->out.bytes != 0) {
+        int rc = tls_blocking_write(c->tls, c->out.base, c->out.bytes);
+        c->out.bytes = 0;
+        return rc == 0 ? 0 : client_fail(c, rc, tls_blocking_error(c->tls), "");
+    }
     for (size_t at = 0; at < c->out.bytes;) {
         ssize_t n = send(c->fd, c->out.base + at, c->out.bytes - at, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR) continue;
@@ -53,7 +62,7 @@ static int client_flush(struct tool_client *c)
 /* What was handed out is dropped; more is read. */
 static int client_read(struct tool_client *c, int64_t until_ms)
 {
-    int rc = client_flush(c);
+    int rc = tool_client_flush(c);
     if (rc != 0) return rc;
     if (c->taken != 0) {
         c->in.bytes -= c->taken;
@@ -62,10 +71,17 @@ static int client_read(struct tool_client *c, int64_t until_ms)
     }
     int64_t left = until_ms - now_ms();
     struct pollfd p = {.fd = c->fd, .events = POLLIN};
-    int ready = poll(&p, 1, left < 0 ? 0 : (int)left);
+    bool pending = c->tls != NULL && tls_blocking_pending(c->tls);
+    int ready = pending ? 1 : poll(&p, 1, left < 0 ? 0 : (int)left);
     if (ready < 0 && errno == EINTR) return 0;
     if (ready == 0) return client_fail(c, E_BUSY, "no answer in time", "");
     uint8_t *room = writer_room(&c->in, READ_BYTES);
+    if (c->tls != NULL) {
+        size_t got = 0;
+        rc = tls_blocking_read(c->tls, room, READ_BYTES, &got);
+        c->in.bytes -= READ_BYTES - got;
+        return rc == 0 ? 0 : client_fail(c, rc, tls_blocking_error(c->tls), "");
+    }
     ssize_t n = recv(c->fd, room, READ_BYTES, 0);
     c->in.bytes -= READ_BYTES - (n > 0 ? (size_t)n : 0);
     if (n > 0) return 0;
@@ -165,8 +181,8 @@ static int client_take(struct tool_client *c, struct tool_message *m)
         }
         if (begins(line, "-ERR")) {
             char text[256];
-            snprintf(text, sizeof text, "%.*s", (int)(line.bytes < 200 ? line.bytes : 200),
-                     line.at);
+            (void)snprintf(text, sizeof text, "%.*s", (int)(line.bytes < 200 ? line.bytes : 200),
+                           line.at);
             return client_fail(c, E_DENIED, "refused", text);
         }
         if (begins(line, "PING")) writer_put(&c->out, "PONG\r\n", 6);
@@ -222,7 +238,7 @@ int tool_client_publish(struct tool_client *c,
     writer_put(&c->out, bytes, (size_t)n);
     writer_put(&c->out, body.at, body.bytes);
     writer_put(&c->out, "\r\n", 2);
-    return c->out.bytes < OUT_BYTES ? 0 : client_flush(c);
+    return c->out.bytes < OUT_BYTES ? 0 : tool_client_flush(c);
 }
 
 int tool_client_request(struct tool_client *c,
@@ -232,10 +248,10 @@ int tool_client_request(struct tool_client *c,
 {
     char reply[128];
     struct tool_message m;
-    snprintf(reply, sizeof reply, "%s.%llu", c->inbox, (unsigned long long)++c->last_request);
+    (void)snprintf(reply, sizeof reply, "%s.%llu", c->inbox, (unsigned long long)++c->last_request);
     int rc = tool_client_publish(c, text_of(subject), text_of(reply), body);
     while (rc == 0) {
-        rc = tool_client_next(c, TOOL_CLIENT_WAIT_MS, &m);
+        rc = tool_client_next(c, c->wait_ms, &m);
         if (rc != 0) break;
         if (m.sid != TOOL_CLIENT_ANSWERS)
             return client_fail(c, E_AGAIN, "a message instead of an answer", "");
@@ -260,7 +276,7 @@ int tool_client_ask(struct tool_client *c,
     int rc = tool_client_request(c, subject, body, &answer);
     if (rc != 0) return rc;
     rc = json_in_decode(a, arena_text(a, answer), table, out, &result);
-    if (rc != 0) snprintf(c->error, sizeof c->error, "%.200s: %.280s", subject, result.error);
+    if (rc != 0) (void)snprintf(c->error, sizeof c->error, "%.200s: %.280s", subject, result.error);
     return rc;
 }
 
@@ -309,7 +325,7 @@ static bool url_parse(const char *text, struct url *u)
 {
     const char *scheme = strstr(text, "://");
     if (scheme != NULL) {
-        if (strncmp(text, "nats://", 7) != 0) return false;
+        if (strncmp(text, "nats://", 7) != 0 && strncmp(text, "tls://", 6) != 0) return false;
         text = scheme + 3;
     }
     const char *at = strrchr(text, '@');
@@ -337,12 +353,18 @@ static bool url_parse(const char *text, struct url *u)
 static int client_dial(struct tool_client *c, const struct url *u)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    const struct timeval wait = {.tv_sec = SOCKET_WAIT_S};
+    const int on = 1;
     struct addrinfo *found = NULL;
     int rc = getaddrinfo(u->host, u->port, &hints, &found), last = 0;
     if (rc != 0) return client_fail(c, E_NET, "unknown", gai_strerror(rc));
     for (const struct addrinfo *a = found; a != NULL && c->fd < 0; a = a->ai_next) {
         c->fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
-        if (c->fd < 0 || connect(c->fd, a->ai_addr, a->ai_addrlen) == 0) continue;
+        if (c->fd < 0) continue;
+        (void)setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
+        (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
+        (void)setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+        if (connect(c->fd, a->ai_addr, a->ai_addrlen) == 0) continue;
         last = errno;
         close(c->fd);
         c->fd = -1;
@@ -353,20 +375,21 @@ static int client_dial(struct tool_client *c, const struct url *u)
 
 struct info {
     uint64_t max_payload;
-    bool tls_required;
+    bool tls_required, tls_available;
+    struct text nonce;
 };
 static const struct json_in_field info_fields[] = {
     {"max_payload", JSON_IN_U64, offsetof(struct info, max_payload), 0, NULL},
     {"tls_required", JSON_IN_BOOL, offsetof(struct info, tls_required), 0, NULL},
+    {"tls_available", JSON_IN_BOOL, offsetof(struct info, tls_available), 0, NULL},
+    {"nonce", JSON_IN_TEXT, offsetof(struct info, nonce), 0, NULL},
 };
 static const struct json_in_table info_table = {"info", info_fields, ARRAY_COUNT(info_fields),
                                                 sizeof(struct info), JSON_IN_NO_HAS};
 
-static int client_info(struct tool_client *c)
+static int client_info(struct tool_client *c, struct arena *a, struct info *info)
 {
     struct text line;
-    struct arena a = {0};
-    struct info info = {.max_payload = MIB(1)};
     struct json_in_result result;
     int rc = 0;
     for (int64_t until = now_ms() + TOOL_CLIENT_WAIT_MS; rc == 0 && !client_line(c, &line);)
@@ -374,37 +397,72 @@ static int client_info(struct tool_client *c)
     if (rc != 0) return rc;
     if (!begins(line, "INFO ")) return client_fail(c, E_MALFORMED, "not NATS", "");
     struct text json = {.at = line.at + 5, .bytes = line.bytes - 5};
-    if (json_in_decode(&a, json, &info_table, &info, &result) != 0)
-        rc = client_fail(c, E_MALFORMED, "not NATS", "INFO");
-    else if (info.tls_required)
-        rc = client_fail(c, E_DENIED, "wants TLS", "use a listener without it");
-    c->max_payload = info.max_payload;
+    if (json_in_decode(a, json, &info_table, info, &result) != 0)
+        return client_fail(c, E_MALFORMED, "not NATS", "INFO");
+    c->max_payload = info->max_payload;
     c->taken += line.bytes + 2;
-    arena_free(&a);
-    return rc;
+    return 0;
 }
 
-static void client_connect(struct tool_client *c, const struct url *u)
+static int client_start_tls(struct tool_client *c, const struct tool_login *l, const struct url *u)
 {
+    struct tls_blocking_options o = {
+        .host = u->host, .ca = l->tlsca, .cert = l->tlscert, .key = l->tlskey};
+    c->in.bytes = c->taken = 0;     /* Bytes that came before the handshake are not trusted. */
+    (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL does not use MSG_NOSIGNAL. */
+    int rc = tls_blocking_open(c->fd, &o, &c->tls);
+    return rc == 0 ? 0 : client_fail(c, rc, tls_blocking_error(c->tls), "");
+}
+
+static int client_connect(struct tool_client *c,
+                          const struct tool_login *l,
+                          const struct url *u,
+                          struct text nonce)
+{
+    const char *user = l->user != NULL ? l->user : u->user;
+    const char *password = l->password != NULL ? l->password : u->password;
     struct json_out j;
     writer_put(&c->out, "CONNECT ", 8);
     json_out_init(&j, &c->out, false);
     json_out_object(&j, NULL);
     json_out_bool(&j, "verbose", false);
     json_out_bool(&j, "pedantic", false);
-    json_out_string(&j, "name", "gannet import");
+    json_out_bool(&j, "tls_required", c->tls != NULL);
+    json_out_string(&j, "name", l->name);
     json_out_string(&j, "lang", "c");
     json_out_string(&j, "version", "1");
     json_out_i64(&j, "protocol", 1);
     json_out_bool(&j, "headers", true);
     json_out_bool(&j, "no_responders", true);
-    if (u->user[0] != 0 && u->password[0] == 0) json_out_string(&j, "auth_token", u->user);
-    if (u->password[0] != 0) {
-        json_out_string(&j, "user", u->user);
-        json_out_string(&j, "pass", u->password);
+    if (user[0] != 0 && password[0] == 0) json_out_string(&j, "auth_token", user);
+    if (password[0] != 0) {
+        json_out_string(&j, "user", user);
+        json_out_string(&j, "pass", password);
     }
+    const char *why = tool_login_sign(l, nonce, &j);
     json_out_object_end(&j);
     writer_put(&c->out, "\r\nPING\r\n", 8);
+    if (why == NULL) return 0;
+    (void)snprintf(c->error, sizeof c->error, "%s: cannot log in with %.400s: %s", c->host,
+                   l->creds != NULL ? l->creds : l->nkey, why);
+    return E_DENIED;
+}
+
+/* Reads INFO, starts TLS if either side asks for it, and queues CONNECT. */
+static int client_handshake(struct tool_client *c, const struct tool_login *l, const struct url *u)
+{
+    struct arena a = {0};
+    struct info info = {.max_payload = MIB(1)};
+    int rc = l->tlsfirst ? client_start_tls(c, l, u) : 0;
+    if (rc == 0) rc = client_info(c, &a, &info);
+    if (rc == 0 && c->tls == NULL && (info.tls_required || tool_login_wants_tls(l))) {
+        rc = info.tls_required || info.tls_available
+                 ? client_start_tls(c, l, u)
+                 : client_fail(c, E_DENIED, "the server does not offer TLS", "");
+    }
+    if (rc == 0) rc = client_connect(c, l, u, info.nonce);
+    arena_free(&a);
+    return rc;
 }
 
 /* Until the PONG: wrong credentials are told here. */
@@ -430,29 +488,35 @@ static int client_greet(struct tool_client *c)
 
 int tool_client_open(struct tool_client *c, const char *url)
 {
+    return tool_client_login(c, &(struct tool_login){.name = "gannet", .url = url});
+}
+
+int tool_client_login(struct tool_client *c, const struct tool_login *login)
+{
     struct url u;
     uint64_t id = 0;
     char subject[80];
-    *c = (struct tool_client){.fd = -1};
+    *c = (struct tool_client){.fd = -1, .wait_ms = TOOL_CLIENT_WAIT_MS};
     writer_init(&c->in, READ_BYTES);
     writer_init(&c->out, OUT_BYTES);
-    if (!url_parse(url, &u))
+    if (!url_parse(login->url, &u))
         return client_fail(c, E_INVAL, "not nats://[user:password@]host:port", "");
-    snprintf(c->host, sizeof c->host, "%.200s:%.15s", u.host, u.port);
+    (void)snprintf(c->host, sizeof c->host, "%.200s:%.15s", u.host, u.port);
     if (getrandom(&id, sizeof id, 0) != sizeof id) return client_fail(c, E_IO, "no random", "");
-    snprintf(c->inbox, sizeof c->inbox, "_INBOX.%016llx", (unsigned long long)id);
+    (void)snprintf(c->inbox, sizeof c->inbox, "_INBOX.%016llx", (unsigned long long)id);
     int rc = client_dial(c, &u);
-    if (rc == 0) rc = client_info(c);
+    if (rc == 0) rc = client_handshake(c, login, &u);
     if (rc != 0) return rc;
-    client_connect(c, &u);
     rc = client_greet(c);
-    snprintf(subject, sizeof subject, "%s.*", c->inbox);
+    (void)snprintf(subject, sizeof subject, "%s.*", c->inbox);
     tool_client_subscribe(c, subject, TOOL_CLIENT_ANSWERS);
     return rc;
 }
 
 void tool_client_close(struct tool_client *c)
 {
+    tls_blocking_free(c->tls);
+    c->tls = NULL;
     if (c->fd >= 0) close(c->fd);
     writer_free(&c->in);
     writer_free(&c->out);

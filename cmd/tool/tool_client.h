@@ -1,9 +1,10 @@
-/* tool_client.h - a NATS client for subcommands: blocking, plain TCP, one request at a time.
+/* tool_client.h - a NATS client for subcommands: blocking, over TCP or TLS, one request at a time.
  *
  * Bytes are read only inside calls, so whoever doesn't ask for more holds the server back. Source:
  * protocol reference, sections 2 and 3. Thread: the caller's. */
 #pragma once
 
+#include "cmd/tool/tool_login.h"
 #include "store/base/check.h"
 #include "store/base/json_in.h"
 #include "store/base/slice.h"
@@ -14,6 +15,8 @@
 
 struct tool_client {
     int fd;
+    struct tls_blocking *tls; /* NULL without TLS. */
+    int wait_ms;              /* The time that a request may take. */
     struct writer in, out;
     size_t taken; /* bytes of `in` that were handed out */
     uint64_t max_payload;
@@ -32,6 +35,7 @@ struct tool_message {
 /* url: [nats://][user[:password]@]host[:port]. Like all calls here: E_ codes with c->error; a
  * failed client may only be closed. */
 NODISCARD int tool_client_open(struct tool_client *c, const char *url);
+NODISCARD int tool_client_login(struct tool_client *c, const struct tool_login *login);
 void tool_client_close(struct tool_client *c);
 void tool_client_subscribe(struct tool_client *c, const char *subject, uint64_t sid);
 void tool_client_unsubscribe(struct tool_client *c, uint64_t sid);
@@ -40,6 +44,8 @@ NODISCARD int tool_client_publish(struct tool_client *c,
                                   struct text subject,
                                   struct text reply,
                                   struct text body);
+/* Sends what has gathered. */
+NODISCARD int tool_client_flush(struct tool_client *c);
 /* The next message; its texts hold until the next call. E_BUSY: none came in time; E_NET. */
 NODISCARD int tool_client_next(struct tool_client *c, int wait_ms, struct tool_message *m);
 /* One answer; messages to other subscriptions meanwhile are an error (E_AGAIN): don't ask then. */

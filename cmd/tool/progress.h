@@ -1,0 +1,13 @@
+/* progress.h - a line on standard error, every two seconds, for a tool's long steps. */
+#pragma once
+
+#include <stdint.h>
+
+struct progress {
+    const char *what;
+    uint64_t done, total; /* Bytes. The caller sets the total. */
+    int64_t printed_s;
+};
+
+struct progress progress_start(const char *what);
+void progress_add(struct progress *p, uint64_t bytes);

@@ -1,0 +1,92 @@
+#include "cmd/tool/tool_login.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/auth/nkey.h"
+#include "store/base/units.h"
+
+#define FILE_BYTES_MAX KIB(256)
+
+struct tool_login tool_login_from_environment(const char *name)
+{
+    return (struct tool_login){.name = name,
+                               .url = getenv("GANNET_URL"),
+                               .user = getenv("GANNET_USER"),
+                               .password = getenv("GANNET_PASSWORD")};
+}
+
+int tool_login_option(struct tool_login *l, const char *prefix, int count, char **words)
+{
+    const struct {
+        const char *name;
+        const char **value;
+    } rows[] = {{"server", &l->url},  {"creds", &l->creds},     {"nkey", &l->nkey},
+                {"tlsca", &l->tlsca}, {"tlscert", &l->tlscert}, {"tlskey", &l->tlskey}};
+    if (strncmp(words[0], prefix, strlen(prefix)) != 0) return 0;
+    const char *name = words[0] + strlen(prefix);
+    if (strcmp(name, "tlsfirst") == 0) {
+        l->tlsfirst = true;
+        return 1;
+    }
+    for (size_t i = 0; count > 1 && i < ARRAY_COUNT(rows); i++) {
+        if (strcmp(name, rows[i].name) != 0) continue;
+        *rows[i].value = words[1];
+        return 2;
+    }
+    return 0;
+}
+
+bool tool_login_wants_tls(const struct tool_login *l)
+{
+    return l->tlsfirst || l->tlsca != NULL || l->tlscert != NULL || l->tlskey != NULL ||
+           strncmp(l->url, "tls://", strlen("tls://")) == 0;
+}
+
+/* Returns the first line that starts so. A JWT starts with "eyJ" and a user's seed with "SU". */
+static struct text line_starting(const char *text, const char *start)
+{
+    while (*text != '\0') {
+        text += strspn(text, " \t\r\n");
+        if (strncmp(text, start, strlen(start)) == 0)
+            return (struct text){.at = text, .bytes = strcspn(text, " \t\r\n")};
+        text += strcspn(text, "\n");
+    }
+    return (struct text){0};
+}
+
+static const char *sign(const char *text, bool with_jwt, struct text nonce, struct json_out *j)
+{
+    struct text jwt = line_starting(text, "eyJ");
+    struct nkey key;
+    uint8_t signature[NKEY_SIGNATURE_BYTES];
+    char encoded[2 * NKEY_SIGNATURE_BYTES];
+    if (with_jwt && jwt.bytes == 0) return "it holds no JWT";
+    if (!nkey_sign(line_starting(text, "SU"), nonce, &key, signature))
+        return "it holds no valid seed of a user";
+    nkey_base64_put(signature, sizeof signature, encoded);
+    json_out_string(j, "sig", encoded);
+    nkey_encode(&key, encoded);
+    json_out_text(j, with_jwt ? "jwt" : "nkey", with_jwt ? jwt : text_of(encoded));
+    return NULL;
+}
+
+const char *tool_login_sign(const struct tool_login *l, struct text nonce, struct json_out *j)
+{
+    const char *path = l->creds != NULL ? l->creds : l->nkey;
+    if (path == NULL) return NULL;
+    if (l->creds != NULL && l->nkey != NULL) return "an nkey file was given too";
+    if (nonce.bytes == 0) return "the server accepts neither nkeys nor JWTs";
+    if (nonce.at[0] == '{') return "the server asks to sign a document, not a nonce";
+    FILE *file = fopen(path, "re");
+    if (file == NULL) return strerror(errno);
+    char *text = check_alloc(FILE_BYTES_MAX + 1);
+    size_t bytes = fread(text, 1, FILE_BYTES_MAX, file);
+    (void)fclose(file);
+    const char *why = sign(text, l->creds != NULL, nonce, j);
+    explicit_bzero(text, bytes);
+    free(text);
+    return why;
+}

@@ -1,0 +1,133 @@
+"""`gannet import`: logins, TLS, resuming and following. The source is a nats-server if NATS_SERVER names one."""
+
+import os
+import signal
+import subprocess
+
+import pytest
+
+import backups
+import certs
+import natsraw
+import nkeys
+import servers
+from backups import add_consumer, messages, tool
+
+
+def source(env, *args):
+    env.only_gannet()
+    server = servers.Server(os.environ.get("NATS_SERVER", env.binary), f"{env.folder}/old", "old", args)
+    env.started.append(server)
+    return server.start()
+
+
+def ends(old, new):
+    return "import", "--from", f"127.0.0.1:{old.port}", "--to", f"127.0.0.1:{new.port}"
+
+
+@pytest.fixture
+def follow(env):
+    """Starts an import that follows, and waits until it has caught up."""
+    started = []
+
+    def start(old, new):
+        words = [env.binary, *ends(old, new), "--follow"]
+        started.append(subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        assert "Following the source" in started[-1].stdout.readline()
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+        process.communicate()
+
+
+def last_seq(client, stream):
+    return client.api(f"STREAM.INFO.{stream}")["state"]["last_seq"]
+
+
+def test_it_follows_new_messages_and_deletions_until_the_cut_over(env, follow):
+    old, new = source(env), env.server(name="new")
+    client, target = old.client(), backups.login(new)
+    configs = {"LOG": {}, "KEYS": {"max_msgs_per_subject": 1}, "JOBS": {"retention": "workqueue"}}
+    configs.update({"GONE": {}, "NEW": {}})
+    configs.update({f"IDLE{i}": {} for i in range(16)})  # More than a node restores at one time.
+    for name, config in configs.items():
+        client.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.*"], **config})
+        for i in range(6):
+            client.js_pub(f"{name}.{i}", f"early {i}")
+    add_consumer(client, "JOBS", "worker")
+    running = follow(old, new)
+
+    client.js_pub("LOG.late", "late")
+    servers.eventually(lambda: last_seq(target, "LOG") == 7, what="the late message")
+    with pytest.raises(natsraw.NoResponders):
+        target.js_pub("LOG.early", "the target accepts nothing before the cut-over")
+    client.api("STREAM.PURGE.LOG", {"seq": 3})
+    client.api("STREAM.MSG.DELETE.LOG", {"seq": 5})
+    client.js_pub("KEYS.2", "replaced")
+    client.api("STREAM.PURGE.KEYS", {"filter": "KEYS.4"})
+    for job in client.fetch("JOBS", "worker", 2):
+        client.double_ack(job)
+    client.api("STREAM.DELETE.GONE")
+    client.api("STREAM.DELETE.NEW")
+    client.api("STREAM.CREATE.NEW", {"name": "NEW"})
+    for _ in range(8):
+        client.js_pub("NEW", "recreated")
+    running.send_signal(signal.SIGUSR1)
+    told = running.stdout.read()
+    assert running.wait() == 0, told
+    assert "20 streams, 0 messages, 1 consumers; 0 streams failed" in told  # The passes have copied every message.
+
+    names = client.api("STREAM.NAMES")["streams"]
+    assert target.api("STREAM.NAMES")["streams"] == names
+    assert {name: messages(target, name) for name in names} == {name: messages(client, name) for name in names}
+    assert target.fetch("JOBS", "worker", 1)[0].data == b"early 2"
+    assert target.js_pub("LOG.next", "x")["seq"] == 8
+
+
+def test_it_resumes_after_the_tool_and_the_target_were_killed(env, follow):
+    old, new = source(env), env.server(name="new")
+    client = old.client()
+    backups.add_orders(client)
+    servers.wait_jetstream(new)
+    follow(old, new).kill()
+    new.kill()
+    new.start()
+    client.js_pub("orders.1", "late")
+    assert "ORDERS: 1 messages up to 21, 2 consumers, resumed after 19" in tool(env, *ends(old, new), "--resume")
+    assert messages(new.client(), "ORDERS") == messages(client, "ORDERS")
+    assert "ORDERS: already imported" in tool(env, *ends(old, new), "--resume")
+    client.js_pub("orders.1", "too late")
+    assert "they differ" in tool(env, *ends(old, new), "--resume", status=1)
+
+
+def test_it_logs_in_with_credentials_and_an_nkey_over_tls(env):
+    operator, account, system, user, target_user = (nkeys.Key(kind) for kind in "OAAUU")
+    authority = certs.Authority(f"{env.folder}/ca")
+    cert, key = authority.make("server")
+    tls = f'tls {{ cert_file: "{cert}", key_file: "{key}", handshake_first: %s }}'
+    account_jwt = nkeys.account(operator, account, limits={"mem_storage": -1, "disk_storage": -1})
+    old_config = f"""
+        operator: "{nkeys.token(operator, operator, "operator")}"
+        system_account: {system.public}
+        resolver: MEMORY
+        resolver_preload {{ {account.public}: "{account_jwt}", {system.public}: "{nkeys.account(operator, system)}" }}
+        {tls % "false"}"""
+    new_config = f"authorization {{ users = [{{nkey: {target_user.public}}}] }}\n" + tls % '"200ms"'
+    old = source(env, "-c", env.file("old.conf", old_config))
+    new = env.server("-c", env.file("new.conf", new_config), name="new")
+    jwt = nkeys.user(account, user)
+    client = nkeys.login(old.port, lambda port, **o: natsraw.Client(port, tls=authority.client(), **o), user, jwt)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    backups.fill(client, "S", 20, 100_000)
+
+    creds = env.file("user.creds", nkeys.creds(user, jwt))
+    words = (*ends(old, new), "--from-tlsca", authority.ca, "--to-tlsca", authority.ca, "--to-tlsfirst")
+    words += ("--from-creds", creds, "--to-nkey")
+    spoiled = target_user.seed_text[:9] + ("A" if target_user.seed_text[9] != "A" else "B") + target_user.seed_text[10:]
+    told = tool(env, *words, env.file("spoiled.nk", spoiled), status=1)
+    assert "no valid seed" in told
+    assert spoiled not in told
+    assert "Authorization Violation" in tool(env, *words, creds, status=1)
+    assert "1 streams, 20 messages" in tool(env, *words, env.file("user.nk", target_user.seed_text + "\n"))
