@@ -452,6 +452,16 @@ int broker_listen(struct broker *b)
     return 0;
 }
 
+struct router *broker_router(struct broker *b)
+{
+    return b->router;
+}
+
+void broker_backup_completed(struct broker *b)
+{
+    monitor_backup_completed(&b->monitor);
+}
+
 int broker_port(const struct broker *b)
 {
     return b->listener->port;

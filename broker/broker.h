@@ -25,6 +25,9 @@ struct broker_parts {
 NODISCARD int broker_open(struct broker_options *o, const struct broker_parts *p, struct broker **out);
 /* E_ADDRINUSE; E_CANCELED: it is a lame duck, which lets nobody in. */
 NODISCARD int broker_listen(struct broker *b);
+struct router *broker_router(struct broker *b);
+/* Records the time for monitoring. */
+void broker_backup_completed(struct broker *b);
 int broker_port(const struct broker *b);
 int broker_http_port(const struct broker *b); /* 0: off */
 int broker_https_port(const struct broker *b);

@@ -8,8 +8,10 @@
 #include "cmd/ocis.h"
 #include "cmd/program.h"
 #include "cmd/settings.h"
+#include "cmd/tool/tool_backup.h"
 #include "cmd/tool/tool_doctor.h"
 #include "cmd/tool/tool_import.h"
+#include "cmd/tool/tool_restore.h"
 #include "cmd/tool/tool_salvage.h"
 #include "cmd/tool/tool_signal.h"
 #include "cmd/version.h"
@@ -109,6 +111,8 @@ static const struct command {
     {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
     {"config",  NULL,         run_config,  "Show the effective settings and the origin of each"},
     {"doctor",  tool_doctor,  NULL,        "Say what is wrong with a running cluster or a stopped node, and what to do"},
+    {"backup",  tool_backup,  NULL,        "Copy all accounts of a running cluster into a folder, or verify such a copy"},
+    {"restore", tool_restore, NULL,        "Restore such a backup into an empty cluster"},
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
     {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
     {"version", NULL,         run_version, "Show the version and the commit"},

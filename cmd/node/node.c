@@ -62,6 +62,7 @@ static void flush_checkpoint(void *ctx)
 {
     struct node *n = ctx;
     node_catchup_flushed(n->catchup);
+    node_backup_flushed(n->backup);
 }
 
 static log_index sm_index(void *ctx, log_term *term)
@@ -474,6 +475,7 @@ int node_open(const struct node_options *o, struct node **out)
     if (n->group != NULL) {
         env_timer_start(&n->check, CHECK_NS);
         watch_disk(n);
+        n->backup = node_backup_new(n);
     }
     node_listen_start(&n->listen, o->clustered);
     *out = n;
@@ -504,6 +506,7 @@ static void stop_cluster_done(void *ctx)
     struct node *n = ctx;
     if (n->state != NULL) state_close(n->state);
     if (n->store != NULL) store_close(n->store);
+    node_backup_free(n->backup);
     node_life_close(&n->life);
     quarantine_unguard();
     node_catchup_free(n->catchup);
@@ -554,6 +557,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     env_timer_stop(&n->check);
     node_recovery_stop(n);
     node_listen_stop(&n->listen);
+    node_backup_stop(n->backup);
     node_disk_free(n->disk);
     n->disk = NULL;
     if (n->group != NULL && n->o.clustered) {

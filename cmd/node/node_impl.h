@@ -8,6 +8,7 @@
 #include "cmd/node/digest_watch.h"
 #include "cmd/node/level_watch.h"
 #include "cmd/node/node.h"
+#include "cmd/node/node_backup.h"
 #include "cmd/node/node_disk.h"
 #include "cmd/node/node_flush.h"
 #include "cmd/node/node_listen.h"
@@ -29,6 +30,7 @@ struct node {
     struct level_watch levels;
     struct digest_watch *digests; /* NULL: no peers, or no state to compare */
     struct node_catchup *catchup;
+    struct node_backup *backup;
     struct router *router;
     struct broker *broker;
     node_id self;

@@ -1,0 +1,32 @@
+/* node_backup.h - serves a checkpoint of this node's store to `gannet backup`.
+ *
+ * Only clients of the system account on this node reach the service, at $SYS.REQ.BACKUP.<request>.
+ * A reply is '+' and the result, or '-' and an error text. Numbers are little-endian.
+ *
+ *   request  body                                     result
+ *   OPEN                                              the checkpoint's manifest (manifest.h)
+ *   DIGEST   u64 id, u32 file                         FILE_DIGEST_CHARS characters (file_digest.h)
+ *   READ     u64 id, u32 file, u64 offset, u32 bytes  those bytes of the file
+ *   DONE                                              nothing; monitoring records the time
+ *
+ * A node keeps one checkpoint and serves one request at a time. It deletes the checkpoint when the
+ * client disconnects or stays idle. Thread: loop. */
+#pragma once
+
+#include "store/base/units.h"
+
+#define NODE_BACKUP_SUBJECT "$SYS.REQ.BACKUP."
+#define NODE_BACKUP_READ_BYTES MIB(2)
+#define NODE_BACKUP_BUSY "another backup is running on this node"
+
+struct node;
+struct node_backup;
+
+/* Starts the service, and deletes a checkpoint that a crash left behind. */
+struct node_backup *node_backup_new(struct node *n);
+/* The next three accept NULL. Reports that a flush for a checkpoint has completed. */
+void node_backup_flushed(struct node_backup *b);
+/* Ends the service. Call it before the broker closes. */
+void node_backup_stop(struct node_backup *b);
+/* Call it after the store has closed. */
+void node_backup_free(struct node_backup *b);

@@ -1,0 +1,314 @@
+#include "cmd/tool/backup_folder.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "broker/js/common/js_json.h"
+#include "cmd/tool/progress.h"
+#include "store/base/err.h"
+#include "store/base/json_out.h"
+
+#define FORMAT 1
+#define SUFFIX ".backup"
+#define LIST_BYTES_MAX MIB(64)
+
+static const struct json_in_field file_fields[] = {
+    JS_FIELD(backup_file, name, JSON_IN_TEXT),
+    JS_FIELD(backup_file, digest, JSON_IN_TEXT),
+    JS_FIELD(backup_file, bytes, JSON_IN_U64),
+};
+static const struct json_in_table file_table = JS_TABLE(backup_file, file_fields);
+static const struct json_in_field list_fields[] = {
+    JS_FIELD(backup_list, format, JSON_IN_U64),
+    JS_FIELD(backup_list, index, JSON_IN_U64),
+    JS_FIELD(backup_list, term, JSON_IN_U64),
+    {"files", JSON_IN_OBJECTS, offsetof(struct backup_list, files), 0, &file_table},
+};
+static const struct json_in_table list_table = JS_TABLE(backup_list, list_fields);
+
+int backup_fail(int rc, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)fputs("gannet: ", stderr);
+    (void)vfprintf(stderr, format, args);
+    (void)fputc('\n', stderr);
+    va_end(args);
+    return rc;
+}
+
+int backup_folder_open(struct backup_folder *f, const char *dir, bool write)
+{
+    *f = (struct backup_folder){.env = env_uv_new(), .lock = -1};
+    (void)umask(S_IRWXG | S_IRWXO); /* A backup holds the messages of every account. */
+    int rc = write ? f->env->ops->mkdir(f->env, arena_print(&f->arena, "%s/files", dir)) : 0;
+    if (rc != 0) return backup_fail(rc, "cannot create %s/files: %s", dir, err_text(rc));
+    f->dir = realpath(dir, NULL);
+    if (f->dir != NULL) f->lock = open(f->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (f->lock < 0) return backup_fail(E_IO, "cannot open %s: %s", dir, strerror(errno));
+    /* Some network file systems cannot lock a directory. That is no reason to go without a backup.
+     */
+    if (flock(f->lock, (write ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return backup_fail(E_BUSY, "another gannet command is using %s; wait for it", dir);
+    return 0;
+}
+
+void backup_folder_close(struct backup_folder *f)
+{
+    if (f->lock >= 0) (void)close(f->lock);
+    free(f->dir);
+    arena_free(&f->arena);
+    env_uv_free(f->env);
+}
+
+void backup_folder_path(const struct backup_folder *f,
+                        struct text digest,
+                        const char *suffix,
+                        char *out)
+{
+    (void)snprintf(out, BACKUP_PATH_BYTES, "%s/files/%.*s%s", f->dir, (int)digest.bytes, digest.at,
+                   suffix);
+}
+
+bool backup_folder_matches(const struct backup_folder *f, const char *path, struct text digest)
+{
+    struct file_digest found;
+    return file_digest(f->env, path, &found) == 0 && text_equal(text_of(found.text), digest);
+}
+
+/* ---- names ---- */
+
+struct names {
+    struct arena *arena;
+    const char *suffix;
+    char **at;
+    size_t count;
+};
+
+static void note_name(void *ctx, const char *name)
+{
+    struct names *n = ctx;
+    size_t bytes = strlen(name);
+    size_t suffix = strlen(n->suffix);
+    if (bytes <= suffix || strcmp(name + bytes - suffix, n->suffix) != 0) return;
+    n->at = check_realloc((void *)n->at, (n->count + 1) * sizeof *n->at);
+    n->at[n->count++] = arena_string(n->arena, (struct text){name, bytes - suffix});
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Lists the names that end in the suffix, without it, in order. The caller frees out->at. */
+static int
+list_names(struct backup_folder *f, const char *dir, const char *suffix, struct names *out)
+{
+    *out = (struct names){.arena = &f->arena, .suffix = suffix};
+    int rc = f->env->ops->dir_list(f->env, dir, note_name, out);
+    if (out->count != 0) qsort((void *)out->at, out->count, sizeof *out->at, compare_names);
+    return rc == 0 ? 0 : backup_fail(rc, "cannot list %s: %s", dir, err_text(rc));
+}
+
+/* ---- reading ---- */
+
+static int read_file(struct backup_folder *f, const char *path, struct text *out)
+{
+    struct env_file *file = NULL;
+    uint64_t size = 0;
+    int rc = f->env->ops->file_open(f->env, path, ENV_READ, &file);
+    if (rc == 0) rc = f->env->ops->file_size(file, &size);
+    if (rc == 0 && size > LIST_BYTES_MAX) rc = E_TOOBIG;
+    char *at = arena_alloc(&f->arena, rc == 0 ? size + 1 : 1);
+    if (rc == 0) rc = f->env->ops->file_read(file, 0, at, size, &out->bytes);
+    out->at = at;
+    f->env->ops->file_close(file);
+    return rc;
+}
+
+static bool files_valid(const struct backup_list *list)
+{
+    const struct backup_file *files = list->files.at;
+    for (size_t i = 0; i < list->files.count; i++) {
+        struct text name = files[i].name;
+        if (!file_digest_valid(files[i].digest) || name.bytes == 0 || name.at[0] == '.' ||
+            strchr(name.at, '/') != NULL)
+            return false;
+    }
+    return true;
+}
+
+static int load_named(struct backup_folder *f, const char *name, struct backup_list *out)
+{
+    const char *path = arena_print(&f->arena, "%s/%s" SUFFIX, f->dir, name);
+    struct text all = {0};
+    struct json_in_result result;
+    *out = (struct backup_list){.name = name};
+    int rc = read_file(f, path, &all);
+    if (rc != 0) return backup_fail(rc, "cannot read %s: %s", path, err_text(rc));
+    struct text json = {all.at, strcspn(all.at, "\n")};
+    struct text rest = text_trim((struct text){all.at + json.bytes, all.bytes - json.bytes}, "\n");
+    struct file_digest digest = file_digest_of(json);
+    if (!text_equal(rest, text_of(digest.text)) ||
+        json_in_decode(&f->arena, json, &list_table, out, &result) != 0 || !files_valid(out))
+        return backup_fail(E_CORRUPT, "%s is corrupt", path);
+    if (out->format == FORMAT) return 0;
+    return backup_fail(E_VERSION, "%s needs a later version of Gannet", path);
+}
+
+int backup_folder_load(struct backup_folder *f, const char *name, struct backup_list *out)
+{
+    struct names names;
+    if (name != NULL) return load_named(f, name, out);
+    int rc = list_names(f, f->dir, SUFFIX, &names);
+    if (rc == 0 && names.count != 0) {
+        rc = load_named(f, names.at[names.count - 1], out);
+    } else if (rc == 0) {
+        rc = backup_fail(E_NOTFOUND, "%s holds no complete backup", f->dir);
+    }
+    free((void *)names.at);
+    return rc;
+}
+
+int backup_folder_check(const struct backup_folder *f, const struct backup_list *list)
+{
+    const struct backup_file *files = list->files.at;
+    struct progress progress = progress_start("Checking files");
+    char path[BACKUP_PATH_BYTES];
+    int rc = 0;
+    for (size_t i = 0; i < list->files.count; i++) {
+        progress.total += files[i].bytes;
+    }
+    for (size_t i = 0; i < list->files.count; i++) {
+        backup_folder_path(f, files[i].digest, "", path);
+        if (!backup_folder_matches(f, path, files[i].digest)) {
+            rc = backup_fail(E_CORRUPT, "backup %s is damaged: %s: %s", list->name, path,
+                             access(path, R_OK) != 0 ? strerror(errno) : "wrong checksum");
+        }
+        progress_add(&progress, files[i].bytes);
+    }
+    return rc;
+}
+
+/* ---- writing ---- */
+
+static void encode(const struct backup_list *list, struct writer *w)
+{
+    const struct backup_file *files = list->files.at;
+    struct json_out j;
+    json_out_init(&j, w, false);
+    json_out_object(&j, NULL);
+    json_out_u64(&j, "format", FORMAT);
+    json_out_u64(&j, "index", list->index);
+    json_out_u64(&j, "term", list->term);
+    json_out_array(&j, "files");
+    for (size_t i = 0; i < list->files.count; i++) {
+        json_out_object(&j, NULL);
+        json_out_text(&j, "name", files[i].name);
+        json_out_text(&j, "digest", files[i].digest);
+        json_out_u64(&j, "bytes", files[i].bytes);
+        json_out_object_end(&j);
+    }
+    json_out_array_end(&j);
+    json_out_object_end(&j);
+    struct file_digest digest = file_digest_of(writer_all(w));
+    writer_u8(w, '\n');
+    writer_put(w, digest.text, FILE_DIGEST_CHARS);
+    writer_u8(w, '\n');
+}
+
+static const char *name_for_now(struct backup_folder *f)
+{
+    struct timespec now;
+    struct tm utc;
+    char seconds[32];
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    (void)strftime(seconds, sizeof seconds, "%Y%m%dT%H%M%S", gmtime_r(&now.tv_sec, &utc));
+    return arena_print(&f->arena, "%s.%03ldZ", seconds, now.tv_nsec / (long)NS_PER_MS);
+}
+
+int backup_folder_save(struct backup_folder *f, struct backup_list *list)
+{
+    const struct env_ops *ops = f->env->ops;
+    struct env_file *file = NULL;
+    struct writer w;
+    list->name = name_for_now(f);
+    const char *aside = arena_print(&f->arena, "%s/list.part", f->dir);
+    const char *path = arena_print(&f->arena, "%s/%s" SUFFIX, f->dir, list->name);
+    writer_init(&w, KIB(4));
+    encode(list, &w);
+    int rc = ops->dir_sync(f->env, arena_print(&f->arena, "%s/files", f->dir));
+    if (rc == 0) rc = ops->file_open(f->env, aside, ENV_WRITE | ENV_CREATE, &file);
+    if (rc == 0) rc = ops->file_truncate(file, 0);
+    if (rc == 0) rc = ops->file_write(file, 0, w.base, w.bytes);
+    if (rc == 0) rc = ops->file_sync(file);
+    ops->file_close(file);
+    writer_free(&w);
+    if (rc == 0) rc = ops->rename(f->env, aside, path);
+    if (rc == 0) rc = ops->dir_sync(f->env, f->dir);
+    return rc == 0 ? 0 : backup_fail(rc, "cannot write %s: %s", path, err_text(rc));
+}
+
+/* ---- deleting ---- */
+
+static int remove_path(struct backup_folder *f, const char *path)
+{
+    int rc = f->env->ops->unlink(f->env, path);
+    return rc == 0 ? 0 : backup_fail(rc, "cannot delete %s: %s", path, err_text(rc));
+}
+
+/* Adds the digests of a backup to `needed`. */
+static int note_needed(struct backup_folder *f, const char *name, struct names *needed)
+{
+    struct backup_list list;
+    int rc = load_named(f, name, &list);
+    const struct backup_file *files = list.files.at;
+    for (size_t i = 0; rc == 0 && i < list.files.count; i++) {
+        note_name(needed, files[i].digest.at);
+    }
+    return rc;
+}
+
+static int remove_unneeded(struct backup_folder *f, struct names *needed)
+{
+    const char *dir = arena_print(&f->arena, "%s/files", f->dir);
+    struct names files;
+    if (needed->count == 0) return 0;
+    qsort((void *)needed->at, needed->count, sizeof *needed->at, compare_names);
+    int rc = list_names(f, dir, "", &files);
+    for (size_t i = 0; rc == 0 && i < files.count; i++) {
+        bool ours = file_digest_valid((struct text){files.at[i], strcspn(files.at[i], ".")});
+        if (ours && bsearch((void *)&files.at[i], (void *)needed->at, needed->count,
+                            sizeof *needed->at, compare_names) == NULL)
+            rc = remove_path(f, arena_print(&f->arena, "%s/%s", dir, files.at[i]));
+    }
+    free((void *)files.at);
+    return rc;
+}
+
+int backup_folder_prune(struct backup_folder *f, const char *newest, size_t keep)
+{
+    struct names backups;
+    struct names needed = {.arena = &f->arena, .suffix = ""};
+    int rc = list_names(f, f->dir, SUFFIX, &backups);
+    for (size_t i = 0; rc == 0 && i < backups.count; i++) {
+        /* After a clock was set back, the newest backup does not have the last name. */
+        if (keep != 0 && backups.count - i > keep && strcmp(backups.at[i], newest) != 0) {
+            rc = remove_path(f, arena_print(&f->arena, "%s/%s" SUFFIX, f->dir, backups.at[i]));
+        } else {
+            rc = note_needed(f, backups.at[i], &needed);
+        }
+    }
+    if (rc == 0) rc = f->env->ops->dir_sync(f->env, f->dir);
+    if (rc == 0) rc = remove_unneeded(f, &needed);
+    free((void *)backups.at);
+    free((void *)needed.at);
+    return rc;
+}

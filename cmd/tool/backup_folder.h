@@ -1,0 +1,56 @@
+/* backup_folder.h - the folder that holds backups of a cluster.
+ *
+ *   files/DIGEST        a file of a store's checkpoint, named by its content (file_digest.h)
+ *   files/DIGEST.part   one that is being fetched
+ *   NAME.backup         a line of JSON that lists the files of one backup, then that line's digest
+ *
+ * NAME is the time in UTC, so names sort by age. Backups share their files. A backup exists only
+ * once its list does, and the list is written last. Every call that fails has printed the reason.
+ */
+#pragma once
+
+#include "cluster/recovery/file_digest.h"
+#include "store/base/json_in.h"
+
+#define BACKUP_PATH_BYTES 4500
+
+struct backup_folder {
+    struct env *env;
+    char *dir; /* Absolute. */
+    int lock;
+    struct arena arena; /* Holds all lists and names until the folder is closed. */
+};
+
+struct backup_file {
+    struct text name, digest;
+    uint64_t bytes;
+};
+
+struct backup_list {
+    const char *name;
+    uint64_t format, index, term;
+    struct json_in_list files; /* struct backup_file */
+};
+
+/* Prints a line to standard error and returns rc. */
+int backup_fail(int rc, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/* Opens the folder, and locks it against a writer. It must be closed even if this fails. */
+NODISCARD int backup_folder_open(struct backup_folder *f, const char *dir, bool write);
+void backup_folder_close(struct backup_folder *f);
+/* Writes the path of a file, with a suffix, to `out`, which has BACKUP_PATH_BYTES. */
+void backup_folder_path(const struct backup_folder *f,
+                        struct text digest,
+                        const char *suffix,
+                        char *out);
+/* Returns whether the file at a path has the digest. Prints nothing. */
+bool backup_folder_matches(const struct backup_folder *f, const char *path, struct text digest);
+/* Loads the backup of that name, or the newest if it is NULL. */
+NODISCARD int
+backup_folder_load(struct backup_folder *f, const char *name, struct backup_list *out);
+/* Checks that each file of the backup is there and has its digest. */
+NODISCARD int backup_folder_check(const struct backup_folder *f, const struct backup_list *list);
+/* Names the backup and makes it durable. */
+NODISCARD int backup_folder_save(struct backup_folder *f, struct backup_list *list);
+/* Deletes all but the newest `keep` backups (0 keeps all), and the files that no backup needs. */
+NODISCARD int backup_folder_prune(struct backup_folder *f, const char *newest, size_t keep);

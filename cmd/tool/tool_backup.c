@@ -1,0 +1,272 @@
+/* tool_backup.c - see tool_backup.h.
+ *
+ * The node makes a checkpoint (cmd/node/node_backup.h), and the tool fetches the files whose
+ * digests the folder lacks. Most files of a store never change, so this one rule makes a backup
+ * both incremental and resumable. The tool then reads every message of its copy, and only then
+ * writes the list that makes it a backup. */
+#include "cmd/tool/tool_backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "broker/js/codec/duration.h"
+#include "cluster/recovery/manifest.h"
+#include "cmd/node/node_backup.h"
+#include "cmd/tool/backup_view.h"
+#include "cmd/tool/tool_client.h"
+#include "store/base/err.h"
+
+#define WAIT_MS 120000 /* A busy node may have much to flush first. */
+#define BUSY_TRIES 30  /* A node needs a moment to notice that a killed tool has left. */
+#define BUSY_PAUSE_US 100000
+
+static const char usage[] =
+    "usage: gannet backup --dir DIR [--keep N] [--server URL] [login options]\n"
+    "       gannet backup verify --dir DIR [--name NAME]\n"
+    "Copies all accounts of a running cluster, as of one log index. Files that DIR already has "
+    "are\n"
+    "not fetched again. verify checks a backup without a server.\n"
+    "  --dir DIR        the folder of backups\n"
+    "  --keep N         afterwards, delete all but the newest N backups\n"
+    "  --name NAME      verify this backup, not the newest\n" TOOL_LOGIN_USAGE;
+
+struct job {
+    struct tool_login login;
+    const char *dir, *name;
+    uint64_t keep;
+    struct backup_folder folder;
+    struct backup_list list;
+    struct tool_client client;
+    struct manifest manifest;
+    struct progress progress;
+    uint64_t fetched_bytes;
+};
+
+/* ---- the node ---- */
+
+/* The result is valid until the next request. Failures leave their reason in the client. */
+static int ask(struct job *j, const char *subject, struct text body, struct text *result)
+{
+    struct tool_client *c = &j->client;
+    struct text reply = {0};
+    int rc = tool_client_request(c, subject, body, &reply);
+    if (rc == E_NOTFOUND) {
+        (void)snprintf(c->error, sizeof c->error,
+                       "%s serves no backups to this user. The user must be in the system account, "
+                       "and the node must run JetStream in a version that has this command",
+                       c->host);
+    }
+    if (rc != 0) return rc;
+    *result = reply.bytes == 0 ? reply : (struct text){reply.at + 1, reply.bytes - 1};
+    if (reply.bytes != 0 && reply.at[0] == '+') return 0;
+    (void)snprintf(c->error, sizeof c->error, "%s: %.*s", c->host,
+                   (int)(result->bytes < 300 ? result->bytes : 300), result->at);
+    return text_equal(*result, TEXT(NODE_BACKUP_BUSY)) ? E_EXISTS : E_DENIED;
+}
+
+static int open_checkpoint(struct job *j)
+{
+    struct text result = {0};
+    int rc = tool_client_login(&j->client, &j->login);
+    j->client.wait_ms = WAIT_MS;
+    for (int tries = 1; rc == 0; tries++) {
+        rc = ask(j, NODE_BACKUP_SUBJECT "OPEN", TEXT(""), &result);
+        if (rc != E_EXISTS || tries == BUSY_TRIES) break;
+        (void)usleep(BUSY_PAUSE_US);
+        rc = 0;
+    }
+    if (rc != 0) return backup_fail(rc, "%s", j->client.error);
+    rc = manifest_decode(result.at, result.bytes, &j->manifest);
+    return rc == 0 ? 0 : backup_fail(rc, "cannot read the node's list of files: %s", err_text(rc));
+}
+
+/* Asks for bytes of a file, or for its digest if `bytes` is 0. */
+static int
+ask_file(struct job *j, size_t number, uint64_t offset, size_t bytes, struct text *result)
+{
+    uint8_t body[32];
+    struct writer w = writer_over(body, sizeof body);
+    writer_u64(&w, j->manifest.at.id);
+    writer_u32(&w, (uint32_t)number);
+    writer_u64(&w, offset);
+    writer_u32(&w, (uint32_t)bytes);
+    int rc = ask(j, bytes == 0 ? NODE_BACKUP_SUBJECT "DIGEST" : NODE_BACKUP_SUBJECT "READ",
+                 writer_all(&w), result);
+    if (rc != 0) return backup_fail(rc, "%s; run the backup again to resume", j->client.error);
+    if (bytes == 0 ? file_digest_valid(*result) : result->bytes == bytes) return 0;
+    return backup_fail(E_MALFORMED, "%s sent a malformed reply", j->client.host);
+}
+
+/* ---- files ---- */
+
+/* Completes the file at `path`, which may hold its beginning, and sets *kept to that part's size.
+ */
+static int download(struct job *j, size_t number, const char *path, uint64_t *kept)
+{
+    struct env *env = j->folder.env;
+    struct env_file *file = NULL;
+    uint64_t size = j->manifest.files[number].bytes;
+    uint64_t most = j->client.max_payload > KIB(1) ? j->client.max_payload - 1 : KIB(1);
+    int ask_rc = 0;
+    if (most > NODE_BACKUP_READ_BYTES) most = NODE_BACKUP_READ_BYTES;
+    int rc = env->ops->file_open(env, path, ENV_WRITE | ENV_CREATE, &file);
+    if (rc == 0) rc = env->ops->file_size(file, kept);
+    for (uint64_t at = *kept; rc == 0 && at < size; at += most) {
+        struct text piece = {0};
+        ask_rc = ask_file(j, number, at, size - at < most ? size - at : most, &piece);
+        if (ask_rc != 0) break;
+        rc = env->ops->file_write(file, at, piece.at, piece.bytes);
+        j->fetched_bytes += piece.bytes;
+        progress_add(&j->progress, piece.bytes);
+    }
+    if (rc == 0) rc = env->ops->file_sync(file);
+    env->ops->file_close(file);
+    return rc == 0 ? ask_rc : backup_fail(rc, "cannot write %s: %s", path, err_text(rc));
+}
+
+static int fetch(struct job *j, size_t number, struct text digest)
+{
+    struct env *env = j->folder.env;
+    char path[BACKUP_PATH_BYTES];
+    char part[BACKUP_PATH_BYTES];
+    backup_folder_path(&j->folder, digest, "", path);
+    backup_folder_path(&j->folder, digest, ".part", part);
+    if (backup_folder_matches(&j->folder, path, digest)) return 0;
+    for (int tries = 0; tries < 2; tries++) {
+        uint64_t kept = 0;
+        int rc = download(j, number, part, &kept);
+        if (rc != 0) return rc;
+        if (backup_folder_matches(&j->folder, part, digest)) {
+            rc = env->ops->rename(env, part, path);
+            return rc == 0 ? 0 : backup_fail(rc, "cannot write %s: %s", path, err_text(rc));
+        }
+        (void)env->ops->unlink(env, part);
+        if (kept == 0) break; /* Otherwise a crash may have spoiled the part that was kept. */
+    }
+    return backup_fail(E_CORRUPT,
+                       "%s has the wrong checksum after it was fetched; check both disks",
+                       j->manifest.files[number].name);
+}
+
+static int fetch_all(struct job *j)
+{
+    const struct manifest *m = &j->manifest;
+    struct arena *arena = &j->folder.arena;
+    struct backup_file *files = arena_alloc(arena, (m->count + 1) * sizeof *files);
+    j->list = (struct backup_list){
+        .index = m->at.index, .term = m->at.term, .files = {.at = files, .count = m->count}};
+    j->progress = progress_start("Copying");
+    for (size_t i = 0; i < m->count; i++) {
+        j->progress.total += m->files[i].bytes;
+    }
+    for (size_t i = 0; i < m->count; i++) {
+        struct text digest = {0};
+        uint64_t before = j->progress.done;
+        int rc = ask_file(j, i, 0, 0, &digest);
+        if (rc != 0) return rc;
+        files[i] = (struct backup_file){.name = text_of(m->files[i].name),
+                                        .digest = arena_text(arena, digest),
+                                        .bytes = m->files[i].bytes};
+        rc = fetch(j, i, files[i].digest);
+        if (rc != 0) return rc;
+        j->progress.done = before;
+        progress_add(&j->progress, files[i].bytes);
+    }
+    return 0;
+}
+
+/* ---- the two commands ---- */
+
+static int read_through(struct job *j)
+{
+    struct backup_view view;
+    int rc = backup_view_open(&view, &j->folder, &j->list);
+    if (rc == 0) rc = backup_view_read_all(&view);
+    if (rc == 0) backup_view_print(&view);
+    backup_view_close(&view);
+    return rc;
+}
+
+/* A failure here costs only the metric, so it does not fail the backup. */
+static void report_done(struct job *j)
+{
+    struct text result = {0};
+    int rc = tool_client_login(&j->client, &j->login);
+    if (rc == 0) rc = ask(j, NODE_BACKUP_SUBJECT "DONE", TEXT(""), &result);
+    if (rc != 0) (void)backup_fail(rc, "monitoring missed this backup: %s", j->client.error);
+    tool_client_close(&j->client);
+}
+
+static int back_up(struct job *j)
+{
+    int rc = open_checkpoint(j);
+    if (rc == 0) rc = fetch_all(j);
+    tool_client_close(&j->client); /* The node then deletes its checkpoint. */
+    if (rc != 0) return rc;
+    rc = read_through(j);
+    if (rc == E_CORRUPT) return backup_fail(rc, "no backup was made; try another node");
+    if (rc == 0) rc = backup_folder_save(&j->folder, &j->list);
+    if (rc != 0) return rc;
+    printf("Backup %s is complete: log index %" PRIu64 ", %" PRIu64 " bytes, %" PRIu64 " fetched\n",
+           j->list.name, j->list.index, j->progress.total, j->fetched_bytes);
+    report_done(j);
+    rc = backup_folder_prune(&j->folder, j->list.name, j->keep);
+    return rc == 0 ? 0
+                   : backup_fail(rc, "the new backup is intact, but old files were not deleted");
+}
+
+static int verify(struct job *j)
+{
+    int rc = backup_folder_load(&j->folder, j->name, &j->list);
+    if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
+    if (rc == 0) rc = read_through(j);
+    if (rc == 0)
+        printf("Backup %s is intact: log index %" PRIu64 "\n", j->list.name, j->list.index);
+    return rc;
+}
+
+/* Returns the number of words taken, or 0 for an option that is unknown or has no valid value. */
+static int take_option(struct job *j, bool verifies, int count, char **words)
+{
+    const char *value = count > 1 ? words[1] : NULL;
+    if (value != NULL && strcmp(words[0], "--dir") == 0) {
+        j->dir = value;
+    } else if (value != NULL && verifies && strcmp(words[0], "--name") == 0) {
+        j->name = value;
+    } else if (value != NULL && !verifies && strcmp(words[0], "--keep") == 0) {
+        if (!duration_digits(text_of(value), &j->keep) || j->keep == 0) return 0;
+    } else {
+        return verifies ? 0 : tool_login_option(&j->login, "--", count, words);
+    }
+    return 2;
+}
+
+int tool_backup(int argc, char **argv)
+{
+    static struct job j;
+    bool verifies = argc > 0 && strcmp(argv[0], "verify") == 0;
+    j.login = tool_login_from_environment("gannet backup");
+    for (int i = verifies ? 1 : 0; i < argc;) {
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
+            (void)fputs(usage, stdout);
+            return 0;
+        }
+        int taken = take_option(&j, verifies, argc - i, argv + i);
+        if (taken == 0)
+            return backup_fail(EXIT_USAGE, "backup: \"%s\" is unknown or lacks a valid value",
+                               argv[i]);
+        i += taken;
+    }
+    if (j.dir == NULL || (!verifies && j.login.url == NULL)) {
+        (void)fputs(usage, stderr);
+        return EXIT_USAGE;
+    }
+    int rc = backup_folder_open(&j.folder, j.dir, !verifies);
+    if (rc == 0) rc = verifies ? verify(&j) : back_up(&j);
+    manifest_free(&j.manifest);
+    backup_folder_close(&j.folder);
+    if (rc == E_CORRUPT) return EXIT_CORRUPT;
+    return rc == 0 ? 0 : EXIT_USAGE;
+}

@@ -1,0 +1,281 @@
+/* tool_restore.c - see tool_restore.h.
+ *
+ * The tool first checks the backup and the target. It then sends each stream through the log, as
+ * `nats stream restore` does, so the target may have any number of nodes. A stream is usable only
+ * when it is complete. It keeps its time of creation, by which --resume recognizes it. */
+#include "cmd/tool/tool_restore.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "broker/js/common/js_json.h"
+#include "cmd/tool/backup_view.h"
+#include "cmd/tool/restore_client.h"
+#include "store/base/err.h"
+#include "store/state/backup.h"
+
+#define WAIT_MS 60000
+#define LEVEL_TRIES                                                                                \
+    150 /* A new cluster raises its feature level shortly after it has a leader.                   \
+         */
+#define LEVEL_PAUSE_US 100000
+
+static const char usage[] =
+    "usage: gannet restore --dir DIR [--name NAME] [--account NAME]... [--resume] [--server URL]\n"
+    "                      [login options]\n"
+    "Restores a backup into a running cluster whose accounts have no streams yet.\n"
+    "  --dir DIR        the folder of backups\n"
+    "  --name NAME      this backup, not the newest\n"
+    "  --account NAME   only this account; may be repeated\n"
+    "  --resume         continue an interrupted restore: keep the streams that it "
+    "completed\n" TOOL_LOGIN_USAGE;
+
+struct job {
+    struct tool_login login;
+    const char *dir, *name;
+    const char **accounts;
+    size_t account_count;
+    bool resume;
+    struct backup_folder folder;
+    struct backup_list list;
+    struct backup_view view;
+    struct tool_client client;
+    struct restore_client restore;
+    struct progress progress;
+    size_t kept;       /* Streams that an earlier run completed. */
+    uint64_t messages; /* Of the current stream. */
+};
+
+struct target {
+    uint64_t level, streams;
+    int64_t created; /* 0 if the stream is absent or unfinished. */
+    bool jetstream;
+    struct text error;
+};
+static const struct json_in_field target_fields[] = {
+    JS_FIELD(target, level, JSON_IN_U64),   JS_FIELD(target, streams, JSON_IN_U64),
+    JS_FIELD(target, created, JSON_IN_I64), JS_FIELD(target, jetstream, JSON_IN_BOOL),
+    JS_FIELD(target, error, JSON_IN_RAW),
+};
+static const struct json_in_table target_table = JS_TABLE(target, target_fields);
+
+/* ---- before anything is written ---- */
+
+static bool chosen(const struct job *j, const struct stream *s)
+{
+    for (size_t i = 0; i < j->account_count; i++) {
+        if (text_equal(s->account, text_of(j->accounts[i]))) return true;
+    }
+    return j->account_count == 0;
+}
+
+static int ask_target(struct job *j, const struct stream *s, struct target *out)
+{
+    struct writer w;
+    struct json_out json;
+    writer_init(&w, KIB(1));
+    json_out_init(&json, &w, false);
+    json_out_object(&json, NULL);
+    json_out_text(&json, "account", s->account);
+    json_out_text(&json, "stream", s->config.name);
+    json_out_object_end(&json);
+    int rc = 0;
+    for (int tries = 0; tries < LEVEL_TRIES; tries++) {
+        *out = (struct target){0};
+        rc = tool_client_ask(&j->client, &j->folder.arena, "$JS.API.ACCOUNT.RESTORABLE",
+                             writer_all(&w), &target_table, out);
+        if (rc != 0 || out->error.bytes != 0 || out->level >= LEVEL_BACKUP) break;
+        (void)usleep(LEVEL_PAUSE_US);
+    }
+    writer_free(&w);
+    if (rc == 0 && out->error.bytes == 0) return 0;
+    return backup_fail(E_DENIED,
+                       "%s. The user must be in the system account, and the cluster must "
+                       "have a leader and run a version that has this command",
+                       rc != 0 ? j->client.error : out->error.at);
+}
+
+/* Sets *present if an earlier run has completed the stream. */
+static int check_target(struct job *j, const struct stream *s, bool *present)
+{
+    struct target t;
+    int rc = ask_target(j, s, &t);
+    if (rc != 0) return rc;
+    const char *account = arena_string(&j->folder.arena, s->account);
+    *present = t.created != 0;
+    if (t.level < LEVEL_BACKUP)
+        return backup_fail(E_VERSION,
+                           "some nodes of the target run an older version; upgrade them");
+    if (!t.jetstream) {
+        return backup_fail(E_DENIED,
+                           "the target has no account %s with JetStream; configure it, or "
+                           "choose other accounts with --account",
+                           account);
+    }
+    if (t.streams != 0 && !j->resume) {
+        return backup_fail(E_EXISTS,
+                           "account %s of the target is not empty; delete its streams, or "
+                           "pass --resume if a restore of this backup was interrupted",
+                           account);
+    }
+    if (!*present || t.created == s->created_ns) return 0;
+    return backup_fail(E_EXISTS,
+                       "account %s of the target has a stream %.*s that is not from this "
+                       "backup; delete it",
+                       account, (int)s->config.name.bytes, s->config.name.at);
+}
+
+/* Leaves only the streams that are to be sent in the view. */
+static int plan(struct job *j)
+{
+    struct backup_view *v = &j->view;
+    size_t count = 0;
+    for (size_t i = 0; i < j->account_count; i++) {
+        if (state_stream_count(v->state, text_of(j->accounts[i])) == 0)
+            return backup_fail(E_NOTFOUND, "the backup has no streams of account %s",
+                               j->accounts[i]);
+    }
+    for (size_t i = 0; i < v->count; i++) {
+        bool present = false;
+        if (!chosen(j, v->streams[i])) continue;
+        int rc = check_target(j, v->streams[i], &present);
+        if (rc != 0) return rc;
+        if (present) {
+            j->kept++;
+        } else {
+            v->streams[count++] = v->streams[i];
+        }
+    }
+    v->count = count;
+    return 0;
+}
+
+static int prepare(struct job *j)
+{
+    int rc = backup_folder_load(&j->folder, j->name, &j->list);
+    if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
+    if (rc == 0) rc = backup_view_open(&j->view, &j->folder, &j->list);
+    if (rc != 0) return rc;
+    rc = tool_client_login(&j->client, &j->login);
+    j->client.wait_ms = WAIT_MS;
+    return rc == 0 ? plan(j) : backup_fail(rc, "%s", j->client.error);
+}
+
+/* ---- sending ---- */
+
+static int send_message(void *ctx, const struct store_msg *m)
+{
+    struct job *j = ctx;
+    j->messages++;
+    backup_put_message(&j->restore.out, m);
+    return restore_client_flush(&j->restore);
+}
+
+static int send_records(struct job *j, struct stream *s)
+{
+    struct restore_client *r = &j->restore;
+    j->messages = 0;
+    int rc = backup_view_messages(s, &j->progress, send_message, j);
+    LIST_FOREACH (n, &s->consumer_list) {
+        if (rc != 0) break;
+        backup_put_consumer(&r->out, CONTAINER_OF(n, struct consumer, in_stream));
+        rc = restore_client_flush(r);
+    }
+    if (rc != 0) return rc;
+    backup_put_stream(&r->out, s);
+    /* Messages with a TTL may expire while the rest is still being sent. */
+    backup_put_end(&r->out, stream_counts(s).last,
+                   s->config.allow_msg_ttl ? BACKUP_UNCOUNTED : j->messages);
+    return restore_client_end(r);
+}
+
+static int send_stream(struct job *j, struct stream *s)
+{
+    const char *name = arena_string(&j->folder.arena, s->config.name);
+    struct writer config;
+    struct json_out json;
+    writer_init(&config, KIB(1));
+    json_out_init(&json, &config, false);
+    stream_config_encode(&s->config, &json, NULL);
+    struct restore_request request = {
+        .stream = name, .config = writer_all(&config), .account = s->account};
+    j->client.error[0] = '\0';
+    int rc = restore_client_begin(&j->restore, &j->client, &request);
+    if (rc == 0) rc = send_records(j, s);
+    restore_client_free(&j->restore);
+    writer_free(&config);
+    if (rc == 0) return 0;
+    return backup_fail(rc,
+                       "stream %s of account %.*s was not restored: %s. Remove the cause, then "
+                       "run this command again with --resume",
+                       name, (int)s->account.bytes, s->account.at,
+                       j->client.error[0] != '\0' ? j->client.error : err_text(rc));
+}
+
+static int restore(struct job *j)
+{
+    const struct backup_view *v = &j->view;
+    int rc = prepare(j);
+    if (rc != 0) return backup_fail(rc, "nothing was written");
+    j->progress = progress_start("Restoring");
+    for (size_t i = 0; i < v->count; i++) {
+        j->progress.total += store_stream_bytes(v->streams[i]->store);
+    }
+    for (size_t i = 0; rc == 0 && i < v->count; i++) {
+        rc = send_stream(j, v->streams[i]);
+    }
+    if (rc != 0) return rc;
+    printf("Backup %s is restored: log index %" PRIu64 ", %zu streams sent, %zu already there\n",
+           j->list.name, j->list.index, v->count, j->kept);
+    return 0;
+}
+
+/* Returns the number of words taken, or 0 for an option that is unknown or has no value. */
+static int take_option(struct job *j, int count, char **words)
+{
+    const char *value = count > 1 ? words[1] : NULL;
+    if (strcmp(words[0], "--resume") == 0) {
+        j->resume = true;
+        return 1;
+    }
+    if (value != NULL && strcmp(words[0], "--dir") == 0) {
+        j->dir = value;
+    } else if (value != NULL && strcmp(words[0], "--name") == 0) {
+        j->name = value;
+    } else if (value != NULL && strcmp(words[0], "--account") == 0) {
+        j->accounts = check_realloc((void *)j->accounts, (j->account_count + 1) * sizeof value);
+        j->accounts[j->account_count++] = value;
+    } else {
+        return tool_login_option(&j->login, "--", count, words);
+    }
+    return 2;
+}
+
+int tool_restore(int argc, char **argv)
+{
+    static struct job j = {.client.fd = -1};
+    j.login = tool_login_from_environment("gannet restore");
+    for (int i = 0; i < argc;) {
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
+            (void)fputs(usage, stdout);
+            return 0;
+        }
+        int taken = take_option(&j, argc - i, argv + i);
+        if (taken == 0)
+            return backup_fail(EXIT_USAGE, "restore: \"%s\" is unknown or lacks a value", argv[i]);
+        i += taken;
+    }
+    if (j.dir == NULL || j.login.url == NULL) {
+        (void)fputs(usage, stderr);
+        return EXIT_USAGE;
+    }
+    int rc = backup_folder_open(&j.folder, j.dir, false);
+    if (rc == 0) rc = restore(&j);
+    tool_client_close(&j.client);
+    backup_view_close(&j.view);
+    backup_folder_close(&j.folder);
+    if (rc == E_CORRUPT) return EXIT_CORRUPT;
+    return rc == 0 ? 0 : EXIT_USAGE;
+}
