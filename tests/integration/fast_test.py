@@ -80,3 +80,22 @@ def test_a_batch_goes_on_under_a_new_leader(env):
     batch.put(2001, 3)
     servers.eventually(lambda: batch.answer(20).get("count") == 2000, 30, "the end")
     assert state(c)["messages"] == 2000 and get(c, 2000)[1] == b"2000" and get(c, 1001)[1] == b"1001"
+
+
+def test_a_batch_through_an_import_gets_every_answer(env):
+    env.only_gannet()
+    config = """accounts {
+      A { jetstream: enabled, users: [{user: a, password: p}], exports: [{service: "s.*"}] }
+      B { users: [{user: b, password: p}], imports: [{service: {account: A, subject: "s.*"}}] }
+    }"""
+    server = env.server("-c", env.file("import.conf", config))
+    make(server.client(user="a", **{"pass": "p"}), allow_batched=True)
+    importer = server.client(user="b", **{"pass": "p"})
+    batch = Fast(importer, gap="ok")
+    batch.put(1)
+    batch.put(3, 2)
+    assert [batch.answer()["type"] for _ in range(2)] == ["ack", "gap"]
+    assert batch.answer() == {"stream": "S", "seq": 2, "batch": "b", "count": 3}
+    unknown = Fast(importer, "unknown")
+    unknown.put(2)
+    assert "error" in unknown.answer()

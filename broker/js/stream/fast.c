@@ -147,12 +147,18 @@ static struct fast *fast_find(struct js_stream *js, struct text id)
     return NULL;
 }
 
+/* A batch that came through a service import is answered in its publisher's account. */
+static struct account *reply_account(const struct message *m)
+{
+    return m->reply_account != NULL ? m->reply_account : m->account;
+}
+
 static struct fast *
 fast_new(struct js_stream *js, const struct message *m, const struct fast_place *p)
 {
     struct fast *b = check_alloc(sizeof *b);
     b->stream = engine_stream_ref(js);
-    b->account = m->account;
+    b->account = reply_account(m);
     b->timer.cb = fast_timer;
     b->gap_ok = p->gap_ok;
     b->every = p->flow < FAST_FLOW_MAX ? p->flow : FAST_FLOW_MAX;
@@ -454,7 +460,7 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
     struct fast *b = NULL;
     int code = fast_open(js, m, h, &place, &b);
     if (code != 0) {
-        publish_error(js, m->account, m->reply, code, "");
+        publish_error(js, reply_account(m), m->reply, code, "");
         return;
     }
     free(b->reply);
