@@ -70,3 +70,37 @@ def test_leaders_and_a_lost_quorum_are_reported(env):
     cluster[1].kill()
     cluster[2].kill()
     assert [message.json().get("consumer") for message in lost.take(2, 40)] == [None, "c"]
+
+
+def test_the_audit_names_the_client(env):
+    server = env.server("-c", env.file("accounts.conf", ACCOUNTS))
+    c = server.client(user="a", name="auditee", **{"pass": "p"})
+    audit = listen(c, "API")
+    c.api("INFO")
+    client = audit.next(10).json()["client"]
+    assert (client["acc"], client["user"], client["name"], client["host"]) == ("A", "a", "auditee", "127.0.0.1")
+
+
+def test_a_removed_server_is_reported(env):
+    cluster = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS))
+    user, system = login(cluster[0], "a"), login(cluster[0], "sys")
+    stream(user, "S", num_replicas=3)
+    leader = user.api("STREAM.INFO.S")["cluster"]["leader"]
+    victim = cluster[1] if cluster[1].name != leader else cluster[2]
+    removed = listen(system, "SERVER.REMOVED")
+    system.api("SERVER.REMOVE", {"peer": victim.name}, timeout=15)
+    assert removed.next(10).json()["server"] == victim.name
+
+
+def test_requests_to_move_data_are_refused(env):
+    env.only_gannet()
+    cluster = env.cluster(3, "-c", env.file("accounts.conf", ACCOUNTS))
+    user, system = login(cluster[0], "a"), login(cluster[0], "sys")
+    stream(user, "S")
+    consumer(user, "S", "c")
+    for client, subjects in (
+        (user, "STREAM.CANCEL_MOVE.S CONSUMER.PEER.REMOVE.S.c CONSUMER.PEER.EVACUATE.S.c"),
+        (system, "SERVER.EVACUATE META.RESCUE ACCOUNT.STREAM.MOVE.A.S ACCOUNT.STREAM.CANCEL_MOVE.A.S"),
+    ):
+        for subject in subjects.split():
+            assert client.request("$JS.API." + subject, b"{}", 10).json()["error"]["err_code"] == 10036

@@ -58,6 +58,13 @@ static const struct api_endpoint api_endpoints[] = {
     {"ACCOUNT.RESTORE.*",            API_SYSTEM | API_BODY_REQUIRED,         "stream_restore_response",           api_stream_restore},
     {"ACCOUNT.RESTORABLE",           API_SYSTEM | API_BODY_REQUIRED,         "account_restorable_response",       api_account_restorable},
     {"SERVER.REMOVE",                API_CLUSTER | API_SYSTEM | API_BODY_REQUIRED | API_TIMELY, "meta_server_remove_response", api_cluster_remove_server},
+    {"STREAM.CANCEL_MOVE.*",         API_CLUSTER | API_STREAM,               "stream_cancel_move_response",       api_cluster_unsupported},
+    {"CONSUMER.PEER.REMOVE.*.*",     API_CLUSTER | API_STREAM | API_CONSUMER, "consumer_remove_peer_response",    api_cluster_unsupported},
+    {"CONSUMER.PEER.EVACUATE.*.*",   API_CLUSTER | API_STREAM | API_CONSUMER, "consumer_evacuate_peer_response",  api_cluster_unsupported},
+    {"SERVER.EVACUATE",              API_CLUSTER | API_SYSTEM,               "meta_server_evacuate_response",     api_cluster_unsupported},
+    {"META.RESCUE",                  API_CLUSTER | API_SYSTEM,               "meta_rescue_response",              api_cluster_unsupported},
+    {"ACCOUNT.STREAM.MOVE.*.*",      API_CLUSTER | API_SYSTEM,               "stream_update_response",            api_cluster_unsupported},
+    {"ACCOUNT.STREAM.CANCEL_MOVE.*.*", API_CLUSTER | API_SYSTEM,             "stream_update_response",            api_cluster_unsupported},
 };
 /* clang-format on */
 

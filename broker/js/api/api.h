@@ -60,6 +60,7 @@ struct api_call {
         struct mono end, say;
         int error; /* not done in time */
         node_id node, leader;
+        char *removed; /* The name of the server to remove, for the advisory. */
     } watch;
     struct { /* what the handler keeps for its result */
         int64_t until_ns;

@@ -6,8 +6,10 @@
  *
  * What is asked for goes to whoever leads, again and again until this node sees it done: a leader
  * that changes meanwhile needs no memory of it. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "broker/js/api/advisory_cluster.h"
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
@@ -75,6 +77,7 @@ static void watch_look(struct wheel_entry *w)
     struct api_call *c = CONTAINER_OF(w, struct api_call, watch.timer);
     uint64_t now_ns = env_mono(c->engine->o.env).ns;
     if (c->watch.done(c)) {
+        if (c->watch.removed != NULL) advisory_cluster_removed(c->engine, c->watch.removed);
         api_success(c);
         return;
     }
@@ -224,10 +227,18 @@ void api_cluster_remove_server(struct api_call *c)
         return;
     }
     c->watch.node = member.id;
+    size_t name_bytes = strlen(member.name) + 1;
+    c->watch.removed = memcpy(check_alloc(name_bytes), member.name, name_bytes);
     watch_start(c, remove_act, remove_done, JS_CLUSTER_SERVER_MEMBER_CHANGE_INFLIGHT);
+}
+
+void api_cluster_unsupported(struct api_call *c)
+{
+    api_fail(c, JS_CLUSTER_UNSUPPORTED_FEATURE, "");
 }
 
 void api_cluster_free(struct api_call *c)
 {
     if (c->watch.done != NULL) wheel_stop(c->engine->wheel, &c->watch.timer);
+    free(c->watch.removed);
 }

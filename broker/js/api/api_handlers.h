@@ -32,5 +32,7 @@ void api_consumer_reset_local(struct api_call *c, struct api_answer *a);
 void api_cluster_stepdown(struct api_call *c);
 void api_cluster_remove_peer(struct api_call *c);
 void api_cluster_remove_server(struct api_call *c);
+/* Refuses a request to move or rescue data, which makes no sense when every node has all of it. */
+void api_cluster_unsupported(struct api_call *c);
 /* The engine stops: nothing of the call is waited for any more. */
 void api_cluster_free(struct api_call *c);
