@@ -26,6 +26,7 @@
     X(ACK_FLOOR_BACK, "an ack out of order moves the floor back", "unit consumer_test") \
     X(REDELIVERY_LOST, "a redelivery isn't counted", "unit consumer_test; sim node 1") \
     X(PURGE_NOT_COUNTED, "a purge leaves consumers' num_pending as it was", "unit apply_stream_test") \
+    X(COPIES_NOT_AWAITED, "a stream drops messages that a mirror or source has not copied", "unit retention_test; sim node 4") \
     X(EXPECT_SEQ_OFF, "expected last sequence is compared with the next one", "unit apply_publish_test") \
     X(COMPARE_IGNORED, "an update of a key is taken whichever revision it expects", "unit apply_publish_test; chaos pause") \
     X(HOLD_OFF, "messages leave before their term and vote are durable", "sim cluster 20") \
@@ -78,6 +79,7 @@ extern enum bug_number bug_planted; /* set before main */
 #define BUG_ACK_FLOOR_BACK BUG(ACK_FLOOR_BACK)
 #define BUG_REDELIVERY_LOST BUG(REDELIVERY_LOST)
 #define BUG_PURGE_NOT_COUNTED BUG(PURGE_NOT_COUNTED)
+#define BUG_COPIES_NOT_AWAITED BUG(COPIES_NOT_AWAITED)
 #define BUG_EXPECT_SEQ_OFF BUG(EXPECT_SEQ_OFF)
 #define BUG_COMPARE_IGNORED BUG(COMPARE_IGNORED)
 #define BUG_HOLD_OFF BUG(HOLD_OFF)

@@ -1,5 +1,6 @@
 #include "store/state/retention.h"
 
+#include "store/base/bug.h"
 #include "store/state/apply.h"
 #include "store/state/sources.h"
 
@@ -36,7 +37,7 @@ static bool consumer_keeps(struct consumer *c, stream_seq seq, struct text subje
 bool retention_needed(struct stream *s, stream_seq seq, struct text subject)
 {
     if (any_consumer(s, consumer_keeps, seq, subject)) return true;
-    if (!full_rules(s)) return false;
+    if (!full_rules(s) || BUG_COPIES_NOT_AWAITED) return false;
     LIST_FOREACH (n, &s->apply->readers) {
         if (source_needs(CONTAINER_OF(n, struct source_apply, reader), seq, subject)) return true;
     }

@@ -314,7 +314,7 @@ void sim_js_run(struct sim *s, unsigned nodes)
     w->acked_before = w->acked;
     if (!comes(w, has_progress, SETTLE_NS)) sim_fail(s, "no progress when all is well");
     w->publishing = false;
-    if (!comes(w, is_idle, SETTLE_NS)) sim_fail(s, "a publish has no answer when all is well");
+    if (!comes(w, is_idle, SETTLE_NS)) sim_fail(s, "a publish or copy is late when all is well");
     /* What was on its way to a node that takes a checkpoint comes after an ack_wait, or several. */
     (void)comes(w, all_delivered, 3 * SETTLE_NS); /* the last look tells which isn't */
     sim_js_check_start(w);

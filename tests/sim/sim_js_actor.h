@@ -34,6 +34,9 @@ struct actor {
 extern const struct actor_role sim_js_publisher, sim_js_reader; /* sim_js_publish.c */
 extern const struct actor_role sim_js_consumer;                 /* sim_js_consume.c */
 extern const struct actor_role sim_js_swapper;                  /* sim_js_kv.c */
+/* sim_js_retain.c */
+extern const struct actor_role sim_js_retain_publisher, sim_js_retain_consumer;
+extern const struct actor_role sim_js_retain_drainer, sim_js_retain_auditor;
 
 #define ACTOR_PAUSE_NS (20 * NS_PER_MS)
 
