@@ -195,7 +195,7 @@ CALLS: list[tuple[str, Any]] = [
     ("CONSUMER.CREATE.{S}", {"stream_name": "{S}", "config": {"name": "a/b"}}),
     ("CONSUMER.CREATE.NO_SUCH", {"stream_name": "NO_SUCH", "config": {}}),
     ("CONSUMER.CREATE.NO_SUCH", {"stream_name": "{S}", "config": {}}),
-    ("CONSUMER.CREATE.{S}.x", {"stream_name": "{S}", "config": {"ack_policy": "explicit"}, "action": "update"}),
+    ("CONSUMER.CREATE.{S}.new", {"stream_name": "{S}", "config": {"ack_policy": "explicit"}, "action": "update"}),
     ("CONSUMER.CREATE.{S}.x", {"stream_name": "{S}", "config": {"ack_policy": "explicit"}, "action": "upsert"}),
     ("CONSUMER.CREATE.{S}.x.a", {"stream_name": "{S}", "config": {"ack_policy": "explicit", "filter_subject": "b"}}),
     ("CONSUMER.CREATE.{S}.x.a", {"stream_name": "{S}", "config": {"ack_policy": "explicit", "filter_subjects": ["a"]}}),

@@ -16,6 +16,9 @@ SUBJECTS = ["a.1", "a.2", "b.1", "b.2", "c.1"]
 FILTERS = [[], [], ["a.*"], ["b.*"], ["*.1"], ["c.1"], ["a.1", "b.2"], ["a.*", "*.2"]]
 HOUR = 3600 * 10**9
 STEPS = 40
+OVERLAPPING = ["a.*", "*.2"]
+STATE_MEMBERS = {"state", "mirror", "sources", "did_create", "delivered", "ack_floor"}
+STATE_MEMBERS |= {"num_redelivered", "num_pending", "num_ack_pending"}
 
 
 class Sequence:
@@ -29,10 +32,11 @@ class Sequence:
         self.streams: dict[str, dict[str, Any]] = {}
         self.consumers: dict[tuple[str, str], dict[str, Any]] = {}
         self.held: dict[tuple[str, str], dict[int, tuple[int, int]]] = {}  # stream seq -> deliveries, consumer seq
-        self.gave_up: set[tuple[str, str]] = set()
+        self.unsure: dict[tuple[str, str], set[str]] = collections.defaultdict(set)  # members that aren't compared
         self.state: dict[str, Any] = {}
         self.explained: collections.Counter[str] = collections.Counter()
         self.serial = 0
+        self.became_interest = False
 
     def explain(self, row: str) -> None:
         """Counts a place where a row of the table of differences limits a step or a comparison."""
@@ -47,8 +51,7 @@ class Sequence:
 
     def comparable(self, answer: Any) -> Any:
         """Leaves out the state that an answer shows: `settle` compares that once both servers are idle."""
-        skipped = ("state", "mirror", "sources", "did_create", "delivered", "ack_floor", "num_redelivered")
-        return {key: value for key, value in stable(answer).items() if key not in skipped}
+        return {key: value for key, value in stable(answer).items() if key not in STATE_MEMBERS}
 
     def filters(self) -> list[str]:
         return [f"{self.prefix}.{one}" for one in self.random.choice(FILTERS)]
@@ -58,7 +61,8 @@ class Sequence:
     def stream_state(self, client: natsraw.Client, name: str) -> Any:
         info = request(client, "$JS.API.STREAM.INFO." + name, {"subjects_filter": ">", "deleted_details": True})
         state = stable(info["state"])
-        state.pop("bytes", None)  # row: bytes
+        self.explain("bytes")
+        state.pop("bytes", None)
         if "last_seq" not in state:  # nats-server lists sequence 0 as deleted in a stream that was never used
             state = {"consumer_count": state.get("consumer_count", 0)}
         if client is self.pair.gannet:
@@ -82,12 +86,12 @@ class Sequence:
         info = stable(request(client, f"$JS.API.CONSUMER.INFO.{key[0]}.{key[1]}"))
         state = {name: info.get(name, 0) for name in ("num_ack_pending", "num_pending", "num_redelivered")}
         state["delivered"] = info.get("delivered", {}).get("consumer_seq", 0)
-        if key in self.gave_up:
-            self.explain("given-up")
-            del state["num_redelivered"]
-        else:
-            state["acked"] = info.get("ack_floor", {}).get("consumer_seq", 0)
-        return state
+        state["acked"] = info.get("ack_floor", {}).get("consumer_seq", 0)
+        return {name: value for name, value in state.items() if name not in self.unsure[key]}
+
+    def stop_comparing(self, key: tuple[str, str], row: str, *members: str) -> None:
+        self.explain(row)
+        self.unsure[key].update(members)
 
     def read_state(self, client: natsraw.Client) -> Any:
         state = {name: self.stream_state(client, name) for name in reversed(self.streams)}  # copies first
@@ -97,6 +101,8 @@ class Sequence:
         self.state = self.pair.settle(self.read_state)
 
     def contents(self, client: natsraw.Client, name: str) -> Any:
+        if self.streams[name].get("sources"):
+            self.explain("source-header")
         found, seq = {}, 1
         while "message" in (answer := request(client, "$JS.API.STREAM.MSG.GET." + name, next_message(seq))):
             message = answer["message"]
@@ -107,10 +113,27 @@ class Sequence:
 
     # ---- streams ----
 
-    def limits(self) -> dict[str, Any]:
+    def consumers_of(self, name: str) -> list[dict[str, Any]]:
+        return [config for key, config in self.consumers.items() if key[0] == name]
+
+    def avoids(self, row: str, condition: Any) -> bool:
+        """Returns whether the condition holds, in which case a row of the table rules a step out."""
+        if condition:
+            self.explain(row)
+        return bool(condition)
+
+    def may_leave_gaps(self, name: str) -> bool:
+        acks_all = any(config.get("ack_policy") == "all" for config in self.consumers_of(name))
+        return not self.avoids("removed-pending", acks_all)
+
+    def may_roll_up(self) -> bool:
+        full = any(0 < c["max_msgs"] <= self.state[name].get("messages", 0) for name, c in self.streams.items())
+        return not self.avoids("removed-pending", self.consumers) and not self.avoids("rollup-at-limit", full)
+
+    def limits(self, name: str = "") -> dict[str, Any]:
         return {
             "max_msgs": self.random.choice([-1, -1, -1, 4, 8]),
-            "max_msgs_per_subject": self.random.choice([-1, -1, -1, 1, 3]),
+            "max_msgs_per_subject": self.random.choice([-1, -1, -1, 1, 3]) if self.may_leave_gaps(name) else -1,
         }
 
     def put_stream(self, verb: str, config: dict[str, Any]) -> None:
@@ -147,33 +170,55 @@ class Sequence:
             del self.streams[name]
             self.consumers = {key: config for key, config in self.consumers.items() if key[0] != name}
 
+    def prepare_interest(self, name: str) -> bool:
+        """Returns whether both servers will keep the same messages after a change to interest retention."""
+        configs = self.consumers_of(name)
+        end = self.state[name].get("last_seq", 0) + 1
+        if self.avoids("unneeded", any(c["ack_policy"] == "none" or c.get("opt_start_seq", 0) > end for c in configs)):
+            return False
+        if self.avoids("unneeded", any(c.get("filter_subjects") or c.get("deliver_policy") != "all" for c in configs)):
+            self.api("STREAM.PURGE." + name)
+        self.became_interest = True
+        return True
+
     def update_stream(self) -> None:
         name = self.random.choice(list(self.streams))
         config = dict(self.streams[name])
         if name == self.origin and not self.copies() and self.chance(50):
             config["retention"] = self.random.choice(["limits", "interest", "interest", "workqueue"])
+            if config["retention"] == "interest" and not self.prepare_interest(name):
+                return
         else:
-            config.update(self.limits())
+            config.update(self.limits(name))
         self.put_stream("UPDATE", config)
 
     def some_sequence(self, name: str) -> int:
         state = self.state[name]
         return self.random.randint(max(1, state.get("first_seq", 1) - 1), state.get("last_seq", 0) + 2)
 
+    def reached_sequence(self, name: str) -> int:
+        return min(self.some_sequence(name), self.state[name].get("last_seq", 0) + 1)
+
     def purge(self) -> None:
         name = self.random.choice(list(self.streams))
         body: dict[str, Any] = {}
-        if self.chance(50):
+        if self.chance(50) and self.may_leave_gaps(name):
             body["filter"] = f"{self.prefix}.{self.random.choice(['a.*', 'b.1', '*.2'])}"
         if self.chance(35):
             body["keep"] = self.random.randint(1, 3)
         elif self.chance(50) and "last_seq" in self.state[name]:
-            body["seq"] = min(self.some_sequence(name), self.state[name]["last_seq"] + 1)
+            body["seq"] = self.reached_sequence(name)
+        readers = [key for key in self.consumers if key[0] == name]
+        if self.avoids("partial-purge", body and any(self.held[key] for key in readers)):
+            body = {}
+        for key in readers if body else []:
+            self.stop_comparing(key, "partial-purge", "num_pending")
         self.api("STREAM.PURGE." + name, body)
 
     def delete_message(self) -> None:
         name = self.random.choice(list(self.streams))
-        self.api("STREAM.MSG.DELETE." + name, {"seq": self.some_sequence(name), "no_erase": True})
+        if self.may_leave_gaps(name):
+            self.api("STREAM.MSG.DELETE." + name, {"seq": self.some_sequence(name), "no_erase": True})
 
     def get_message(self) -> None:
         subject = f"{self.prefix}.{self.random.choice([*SUBJECTS, 'a.*'])}"
@@ -185,7 +230,7 @@ class Sequence:
         subject = f"{self.prefix}.{self.random.choice(SUBJECTS)}"
         if headers is None and self.chance(20):
             headers = {"Nats-Msg-Id": f"id{self.random.randrange(6)}"}
-        elif headers is None and self.chance(10):
+        elif headers is None and self.chance(15) and self.may_roll_up():
             headers = {"Nats-Rollup": self.random.choice(["sub", "sub", "all"])}
         elif headers is None and self.chance(10):
             headers = {"Nats-Expected-Last-Sequence": str(self.some_sequence(self.origin))}
@@ -200,6 +245,10 @@ class Sequence:
         if "error" not in self.api(f"CONSUMER.CREATE.{key[0]}.{key[1]}", body):
             self.consumers[key] = config
             self.held.setdefault(key, {})
+            if config.get("filter_subjects") == [f"{self.prefix}.{one}" for one in OVERLAPPING]:
+                self.stop_comparing(key, "overlap-pending", "num_pending")
+            if config.get("deliver_policy") == "last_per_subject":
+                self.stop_comparing(key, "last-per-subject", "num_pending")
 
     def create_consumer(self) -> None:
         stream = self.origin if self.chance(80) else self.random.choice(list(self.streams))
@@ -208,33 +257,50 @@ class Sequence:
             return
         config: dict[str, Any] = {"durable_name": key[1], "filter_subjects": self.filters(), "ack_wait": HOUR}
         config["ack_policy"] = self.random.choice(["explicit", "explicit", "explicit", "all", "none"])
+        gaps = config["ack_policy"] == "all" and self.streams[stream]["max_msgs_per_subject"] > 0
+        kept = config["ack_policy"] == "none" and self.became_interest
+        if self.avoids("removed-pending", gaps) or self.avoids("unneeded", kept):
+            config["ack_policy"] = "explicit"
         config["max_deliver"] = self.random.choice([-1, -1, 1, 2])
         policies = ["last", "new", "by_start_sequence", "last_per_subject"]
         config["deliver_policy"] = self.random.choice(policies) if self.chance(30) else "all"
         if config["deliver_policy"] == "by_start_sequence":
             config["opt_start_seq"] = self.some_sequence(stream) + self.random.randrange(2)
+            if self.avoids("unneeded", self.streams[stream]["retention"] == "interest"):
+                config["opt_start_seq"] = self.reached_sequence(stream)
         self.held.pop(key, None)
-        self.gave_up.discard(key)
+        self.unsure.pop(key, None)
         self.put_consumer(key, config)
+        if key in self.consumers and self.avoids("last-per-subject", config["deliver_policy"] == "last_per_subject"):
+            self.pull(key, len(SUBJECTS))
 
     def with_consumer(self, step: Callable[[tuple[str, str]], None]) -> None:
         if self.consumers:
             step(self.random.choice(list(self.consumers)))
 
     def change_filters(self, key: tuple[str, str]) -> None:
-        self.put_consumer(key, {**self.consumers[key], "filter_subjects": self.filters()})
+        if self.avoids("refiltered-pending", self.held[key] or "num_redelivered" in self.unsure[key]):
+            return
+        if self.avoids("refiltered-last", self.consumers[key]["deliver_policy"].startswith("last")):
+            return
+        filters = self.filters()
+        if self.avoids("filters-removed", not filters):
+            filters = [self.prefix + ".>"]
+        self.put_consumer(key, {**self.consumers[key], "filter_subjects": filters})
 
     def delete_consumer(self, key: tuple[str, str]) -> None:
+        if self.avoids("deleted-worker", self.streams[key[0]]["retention"] == "workqueue" and self.copies()):
+            return
         self.api(f"CONSUMER.DELETE.{key[0]}.{key[1]}")
         del self.consumers[key]
 
     def reset_consumer(self, key: tuple[str, str]) -> None:
-        if "error" not in self.api(f"CONSUMER.RESET.{key[0]}.{key[1]}", {"seq": self.some_sequence(key[0])}):
+        self.explain("unneeded")  # no reset beyond the end
+        if "error" not in self.api(f"CONSUMER.RESET.{key[0]}.{key[1]}", {"seq": self.reached_sequence(key[0])}):
             self.held[key] = {}
-            self.gave_up.discard(key)
 
-    def pull(self, key: tuple[str, str]) -> None:
-        batch = self.random.randint(1, 4)
+    def pull(self, key: tuple[str, str], batch: int = 0) -> None:
+        batch = batch or self.random.randint(1, 4)
         got = self.pair.same(f"pull {batch} from {key}", lambda client: fetch(client, key, batch))
         if self.consumers[key]["ack_policy"] != "none":
             self.held[key].update({seq: (deliveries, consumer_seq) for _, seq, consumer_seq, deliveries, _ in got})
@@ -248,25 +314,25 @@ class Sequence:
         subject = f"$JS.ACK.{key[0]}.{key[1]}.{deliveries}.{seq}.{consumer_seq}.1.0"
         self.pair.same(f"{kind.decode()} {seq} of {key}", lambda client: client.request(subject, kind, TIMEOUT_S).data)
         if kind == b"-NAK":
+            if self.consumers[key]["ack_policy"] == "all":
+                self.stop_comparing(key, "ack-all-floor", "acked")
             if deliveries == self.consumers[key]["max_deliver"]:
-                self.gave_up.add(key)
+                self.stop_comparing(key, "given-up", "num_redelivered", "acked")
             self.pull(key)  # nats-server gives a message up only when a pull reaches it
 
     # ---- invalid requests ----
 
-    def invalid_stream(self) -> None:
+    def invalid_stream(self, change: dict[str, Any]) -> None:
         name = self.origin + "X"
-        change = self.random.choice(invalid.STREAM + invalid.MIRROR)
         subjects = {} if change in invalid.MIRROR else {"subjects": [name + ".x"]}
         if "error" not in self.api("STREAM.CREATE." + name, {"name": name, **subjects, **change}):
             self.api("STREAM.DELETE." + name)
 
-    def invalid_consumer(self) -> None:
-        config = {"durable_name": "bad", "ack_policy": "explicit", **self.random.choice(invalid.CONSUMER)}
+    def invalid_consumer(self, change: dict[str, Any]) -> None:
+        config = {"durable_name": "bad", "ack_policy": "explicit", **change}
         self.put_consumer((self.origin, "bad"), config)
 
-    def invalid_call(self) -> None:
-        subject, body = self.random.choice(invalid.CALLS)
+    def invalid_call(self, subject: str, body: Any) -> None:
         consumer = next((name for stream, name in self.consumers if stream == self.origin), None)
         if "{C}" in subject and consumer is None:
             return
@@ -293,9 +359,9 @@ class Sequence:
             (2, self.delete_message),
             (2, self.get_message),
             (1, lambda: self.publish(self.random.choice(invalid.HEADERS))),
-            (2, self.invalid_stream),
-            (2, self.invalid_consumer),
-            (2, self.invalid_call),
+            (2, lambda: self.invalid_stream(self.random.choice(invalid.STREAM + invalid.MIRROR))),
+            (2, lambda: self.invalid_consumer(self.random.choice(invalid.CONSUMER))),
+            (2, lambda: self.invalid_call(*self.random.choice(invalid.CALLS))),
         ]
 
     def run(self) -> None:
