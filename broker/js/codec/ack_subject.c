@@ -1,7 +1,5 @@
 #include "broker/js/codec/ack_subject.h"
 
-#include <openssl/sha.h>
-
 #include "broker/core/subject.h"
 #include "broker/js/codec/duration.h"
 
@@ -22,17 +20,6 @@ bool ack_subject_parse(struct text subject, struct ack_subject *out)
     if (!duration_digits(tokens[at + 3], &out->sseq)) out->sseq = 0;
     if (!duration_digits(tokens[at + 4], &out->cseq)) out->cseq = 0;
     return true;
-}
-
-void ack_subject_hash(struct text account, char *out)
-{
-    static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    unsigned char digest[SHA256_DIGEST_LENGTH];
-    (void)SHA256((const unsigned char *)account.at, account.bytes, digest);
-    for (size_t i = 0; i < ACK_SUBJECT_HASH_BYTES; i++) {
-        out[i] = digits[digest[i] % (sizeof digits - 1)];
-    }
-    out[ACK_SUBJECT_HASH_BYTES] = '\0';
 }
 
 static const struct ack_word {

@@ -25,7 +25,3 @@ enum ack_payload {
 };
 /* *argument: what stands behind the word, without blanks around it. */
 enum ack_payload ack_payload_parse(struct text body, struct text *argument);
-
-#define ACK_SUBJECT_HASH_BYTES 8
-/* Writes the token that stands for an account in the long form, and a terminating zero. */
-void ack_subject_hash(struct text account, char *out);

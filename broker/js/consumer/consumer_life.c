@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/auth/name_hash.h"
 #include "broker/js/codec/ack_subject.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
@@ -21,9 +22,9 @@ static struct text consumer_ack_head(const struct js_stream *js, const struct co
     char place[LIMIT_NAME_BYTES + 16] = "";
     char head[JS_REPLY_BYTES];
     if (o->long_acks) {
-        char hash[ACK_SUBJECT_HASH_BYTES + 1];
+        char hash[NAME_HASH_BYTES + 1];
         bool domain = o->domain != NULL && o->domain[0] != '\0';
-        ack_subject_hash(text_of(js->account->name), hash);
+        name_hash(text_of(js->account->name), hash);
         (void)snprintf(place, sizeof place, "%.*s.%s.", LIMIT_NAME_BYTES, domain ? o->domain : "_",
                        hash);
     }
