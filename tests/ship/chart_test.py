@@ -14,7 +14,7 @@ import programs
 import servers
 from charts import CHART, parse, render, secret, tls_secret
 from containers import stores_and_delivers
-from kubelet import StatefulSet, find
+from kubelet import Pod, StatefulSet, find
 from shell import ROOT, attempt, run
 
 EVERYTHING = {
@@ -27,6 +27,7 @@ EVERYTHING = {
     "service": {"type": "LoadBalancer", "annotations": {"a": "b"}},
     "networkPolicy": {"clients": [{"podSelector": {}}]},
     "monitoring": {"dashboard": {"enabled": True}},
+    "backup": {"enabled": True, "className": "slow"},
     "podLabels": {"a": "b"},
     "podAnnotations": {"a": "b"},
     "nodeSelector": {"a": "b"},
@@ -150,6 +151,19 @@ def test_a_new_account_works_without_a_restart(engine, rootfs):
     assert second.info["max_payload"] == 2 << 20
     account = second.api("INFO")
     assert (account["streams"], account["limits"]["max_streams"]) == (0, 1)
+
+
+@pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
+def test_the_cron_job_writes_a_backup_that_verifies(env, engine, rootfs, tls):
+    values, given = {"replicas": 1, "backup": {"enabled": True}}, []
+    if tls:
+        values["tls"] = {"clients": {"secretName": "clients", "verify": True}}
+        given = [tls_secret(certs.Authority(env.folder), "clients", ["*.gannet-nodes.files.svc"])]
+    nodes = StatefulSet(engine, rootfs)
+    nodes.apply(given + render(values))
+    job = Pod(nodes, "job", find(nodes.objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"])
+    assert job.container.process.wait(120) == 0, job.container.log()
+    run(env.binary, "backup", "verify", "--dir", job.folder / "backup")
 
 
 @pytest.mark.time_limit(400)

@@ -56,9 +56,11 @@ def expand(text: str, variables: dict[str, str]) -> str:
 
 
 class Pod:
-    def __init__(self, owner: "StatefulSet", name: str) -> None:
+    def __init__(self, owner: "StatefulSet", name: str, template: dict | None = None) -> None:
+        """Starts a pod of the StatefulSet, or one from another template of the same release."""
         self.owner, self.name, self.ready = owner, name, False
-        self.spec = owner.manifest["spec"]["template"]["spec"]
+        self.claims = [] if template else owner.manifest["spec"].get("volumeClaimTemplates") or []
+        self.spec = (template or owner.manifest["spec"]["template"])["spec"]
         self.main = self.spec["containers"][0]
         self.security = self.spec.get("securityContext") or {}
         self.folder = owner.engine.folder / name
@@ -89,20 +91,19 @@ class Pod:
 
     def update_volumes(self) -> None:
         group = self.security.get("fsGroup", 0)
-        for claim in self.owner.manifest["spec"].get("volumeClaimTemplates") or []:
-            # A new file system belongs to root. Only fsGroup opens it to another user.
-            folder = self.folder / claim["metadata"]["name"]
-            folder.mkdir(parents=True, exist_ok=True)
-            os.chown(folder, 0, group)
-            folder.chmod(0o2775 if group else 0o755)
-        for volume in self.spec["volumes"]:
+        claims = [{"name": claim["metadata"]["name"], "persistentVolumeClaim": {}} for claim in self.claims]
+        for volume in claims + self.spec["volumes"]:
             folder = self.folder / volume["name"]
             folder.mkdir(parents=True, exist_ok=True)
             if "emptyDir" in volume:
                 folder.chmod(0o777)
-                continue
-            source = next(value for key, value in volume.items() if key != "name")
-            project(folder, files_of(volume, self.owner.objects), source.get("defaultMode", 0o644), group)
+            elif "persistentVolumeClaim" in volume:
+                # A new file system belongs to root. Only fsGroup opens it to another user.
+                os.chown(folder, 0, group)
+                folder.chmod(0o2775 if group else 0o755)
+            else:
+                source = next(value for key, value in volume.items() if key != "name")
+                project(folder, files_of(volume, self.owner.objects), source.get("defaultMode", 0o644), group)
 
     def start_sidecars(self) -> None:
         for sidecar in self.spec["containers"][1:]:

@@ -60,6 +60,18 @@ networkPolicy:
       podSelector:
         matchLabels: {app.kubernetes.io/name: prometheus}
 
+# Runs `gannet backup` on a schedule, into a volume of its own that outlives the release.
+# With tls.clients, that Secret needs ca.crt, and its certificate must also name *.FULLNAME-nodes.NAMESPACE.svc.
+backup:
+  enabled: false
+  schedule: "17 2 * * *"
+  keep: 7
+  existingClaim: "" # Default: a new claim with the next two values.
+  size: 40Gi
+  className: ""
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
 # podMonitor and rules need the Prometheus Operator. Enable rules and dashboard in one release only.
 monitoring:
   podMonitor: {enabled: false, labels: {}}

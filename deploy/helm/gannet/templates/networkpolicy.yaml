@@ -16,6 +16,8 @@ spec:
     - ports: [{port: 4222}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}
+        - podSelector:
+            matchLabels: {{- include "gannet.backupSelector" $ | nindent 14 }}
       {{- end }}
     - ports: [{port: 8222}]
       {{- with .Values.networkPolicy.monitoring }}

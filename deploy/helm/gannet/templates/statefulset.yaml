@@ -18,20 +18,10 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "gannet.podSpec" . | nindent 6 }}
       terminationGracePeriodSeconds: 60
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key := list "nodeSelector" "affinity" "tolerations" "priorityClassName" }}
-      {{- with get $.Values $key }}
-      {{ $key }}: {{ toJson . }}
-      {{- end }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . | quote }}
-        {{- end }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
       {{- end }}
       {{- with .Values.spread }}
       topologySpreadConstraints:
@@ -45,8 +35,7 @@ spec:
       {{- end }}
       containers:
         - name: gannet
-          image: {{ include "gannet.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "gannet.container" . | nindent 10 }}
           command: [gannet, --config, /etc/gannet/gannet.conf, --watch_config, --name, $(POD_NAME)]
           env:
             - name: POD_NAME
@@ -84,11 +73,6 @@ spec:
               exec:
                 command: [gannet, --signal, ldm=/run/gannet/gannet.pid]
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: run, mountPath: /run/gannet}
