@@ -1,5 +1,5 @@
 /* filter_set.h - the subject filters of a consumer or a request, prepared for matching. With many
- * filters a match costs a binary search per token instead of one comparison per filter. */
+ * filters a match costs a few binary searches instead of one comparison per filter. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +11,7 @@ struct filter_set {
     const struct text *at;
     size_t count;
     struct text *sorted; /* The set's own sorted array, equal to `at`; NULL if `at` is borrowed. */
+    size_t literals;     /* The first entries of `sorted`, which have no wildcard. */
 };
 
 /* Borrows the array too, and matches the filters one by one. Needs no filter_set_free. */

@@ -32,6 +32,8 @@ struct page_class {
     bool (*empty)(const struct page *p); /* The page is dropped once it is flushed. */
     /* Adds the page's changes to a flush's batch. Thread: the store writer. */
     void (*write)(const struct page *p, struct kv *kv, struct kv_batch *b, struct writer *scratch);
+    /* Returns a key by which a flush sorts the stream's pages. May be NULL. Thread: any. */
+    struct text (*rank)(const struct page *p);
     /* Frees the parts of a dirty page that RocksDB already has. May be NULL. */
     void (*shed)(struct page *p);
 };

@@ -44,13 +44,41 @@ struct flush {
 
 /* ---- on the worker ---- */
 
+struct ranked {
+    const struct page *page;
+    uint64_t stream;
+    struct text rank;
+};
+
+static int ranked_order(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+    if (x->stream != y->stream) return x->stream < y->stream ? -1 : 1;
+    return subject_compare(x->rank, y->rank);
+}
+
+/* Adds subject rows in key order, which RocksDB's memtable takes faster. */
 static void add_pages(struct flush *f)
 {
     struct store *s = f->store;
+    struct ranked *all = NULL;
+    size_t count = 0, max = 0;
     LIST_FOREACH (n, &s->pages.frozen) {
         const struct page *p = CONTAINER_OF(n, struct page, node);
-        p->class->write(p, s->kv, f->batch, &f->scratch);
+        if (p->class->rank == NULL) {
+            p->class->write(p, s->kv, f->batch, &f->scratch);
+            continue;
+        }
+        if (count == max) {
+            max = max == 0 ? 64 : max * 2;
+            all = check_realloc(all, max * sizeof *all);
+        }
+        all[count++] = (struct ranked){p, store_stream_number(p->id), p->class->rank(p)};
     }
+    if (count != 0) qsort(all, count, sizeof *all, ranked_order);
+    for (size_t i = 0; i < count; i++)
+        all[i].page->class->write(all[i].page, s->kv, f->batch, &f->scratch);
+    free(all);
 }
 
 static int delete_files(struct flush *f)

@@ -185,6 +185,11 @@ class_write(const struct page *page, struct kv *kv, struct kv_batch *batch, stru
     free(rows);
 }
 
+static struct text class_rank(const struct page *page)
+{
+    return subject_bound(subject_page_of(page)->low);
+}
+
 static bool shed_row(void *ctx, const struct subject_row *row)
 {
     struct subject_page *p = ctx;
@@ -209,6 +214,7 @@ static const struct page_class index_class = {
     .free = subject_page_free,
     .empty = class_empty,
     .write = class_write,
+    .rank = class_rank,
     .shed = class_shed,
 };
 

@@ -39,7 +39,7 @@ struct subject_page {
     uint32_t rows;
     uint32_t used, max; /* Bytes of data. */
     struct page page;
-    /* The members below belong to subject_index.c. The store writer doesn't read them. */
+    /* The members below belong to subject_index.c. The store writer reads only `low`. */
     struct slice low, high; /* The page's range, without `high`. An empty `high` is no bound. */
     bool complete;          /* The page has every subject of its range. */
 };
