@@ -18,7 +18,8 @@ int store_subject_get(struct store_stream *ss, struct text subject, struct store
     const struct subject_row *row = subjects_find(ss, hash, subject);
     if (row == NULL) return E_NOTFOUND;
     *out = subject_of(ss, row);
-    subjects_hint(ss, hash, subject, row->last, row->last_bytes);
+    /* After an append, the hint has the message that max_msgs_per_subject 1 removes next. */
+    if (ss->hint.seq != row->first) subjects_hint(ss, hash, subject, row->last, row->last_bytes);
     return 0;
 }
 

@@ -172,6 +172,7 @@ static void large_messages_are_found_and_removed_unread(void **state)
 /* Publishes as apply does, and pushes out the subject's oldest message. */
 static void replace(struct text subject)
 {
+    struct store_subject row;
     stream_seq oldest;
     while (!store_ready_publish(w.ss, subject)) {
         assert_true(store_reading(w.store));
@@ -179,6 +180,7 @@ static void replace(struct text subject)
         assert_false(store_reading(w.store));
     }
     append(subject, 1);
+    assert_int_equal(store_subject_get(w.ss, subject, &row), 0);
     assert_int_equal(store_subject_first(w.ss, subject, &oldest), 0);
     assert_int_equal(store_remove(w.ss, oldest), 0);
 }
