@@ -6,6 +6,7 @@
 
 #include "store/base/bug.h"
 #include "store/base/err.h"
+#include "store/base/err_exit.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/checkpoint.h"
@@ -137,10 +138,18 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     s->applied_when = env_mono(s->env);
     int rc = load(s);
     if (rc != 0) {
-        LOG_CODE(ERR, LOG_STORE_CORRUPT,
-                 "Cannot open the store: %s. Check the disk; a cluster member fetches a checkpoint "
-                 "from a peer, and a single node needs a backup or `gannet salvage`",
-                 err_text(rc));
+        if (err_exit(rc) == EXIT_CORRUPT) {
+            LOG_CODE(
+                ERR, LOG_STORE_CORRUPT,
+                "Cannot open the store: %s. Check the disk; a cluster member fetches a checkpoint "
+                "from a peer, and a single node needs a backup or `gannet salvage`",
+                err_text(rc));
+        } else {
+            LOG_CODE(ERR, LOG_DISK,
+                     "Cannot read the store: %s. Nothing was changed; check the volume, then start "
+                     "the node again",
+                     err_text(rc));
+        }
         store_close(s);
         return rc;
     }
