@@ -10,7 +10,7 @@
 #define START_NS (15 * NS_PER_S)
 #define JOIN_NS (10 * NS_PER_S)
 #define SETTLE_NS (30 * NS_PER_S)
-#define CHECK_NS (120 * NS_PER_S)
+#define CHECK_NS (600 * NS_PER_S) /* Reads each message through each node. */
 
 static void start_node(struct js_node *n);
 static void down(struct js_node *n, enum sim_crash how);
