@@ -195,3 +195,18 @@ def test_a_stalled_node_blames_only_itself(cluster):
     assert "(LOOP-STALL)" in written
     assert not [code for code in ("DISK-FAILED", "(CLOCK)", "PEER-LOST", "PEER-REFUSED") if code in written], written
     assert "(PEER-LOST)" in other.log()
+
+
+def test_either_version_leads_a_mixed_cluster(cluster, env):
+    old = cluster.all[2]
+    old.binary = env.released()
+    cluster.with_stream()
+    admin = next(pod for pod in cluster.pods if pod is not old)
+    for count, pod in enumerate((old, admin), start=1):
+        assert admin.api("META.LEADER.STEPDOWN", {"placement": {"preferred": pod.name}}, user="sys")["success"]
+        assert old.publish() == count
+    admin.stop()
+    admin.binary = old.binary  # The older version starts on a store with the new files.
+    admin.start()
+    assert admin.publish() == 3
+    assert not any("PEER-REFUSED" in pod.log() for pod in cluster.pods)

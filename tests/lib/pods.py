@@ -182,8 +182,10 @@ class StatefulSet:
         self.wait_healthy(timeout)
 
     def with_stream(self, replicas: int = 3) -> "StatefulSet":
-        """Starts the pods and creates the stream S with the subject s."""
-        self.scale(replicas).wait_healthy()
+        """Starts the pods, unless they run, and creates the stream S with the subject s."""
+        if not self.pods:
+            self.scale(replicas)
+        self.wait_healthy()
         config = {"name": "S", "subjects": ["s"], "num_replicas": min(replicas, 3)}
         eventually(lambda: self.pods[0].api("STREAM.CREATE.S", config), 30, "the stream")
         return self

@@ -222,6 +222,26 @@ static void leader_serves_when_the_follower_fails_to(void **state)
     assert_int_equal(source->makes, 0);
 }
 
+static void a_source_that_fails_the_fetcher_is_replaced(void **state)
+{
+    struct raft_world *w = *state;
+    unsigned total = 0;
+    struct raft_node *follower = delegate(w, &total);
+    struct raft_node *leader = &w->n[raft_world_leader(w)], *fetcher = &w->n[w->watched];
+    struct group_checkpoint c = {.id = 7, .index = follower->toy.index, .term = follower->toy.term};
+    group_checkpoint_made(follower->group, &c);
+    raft_world_wait(w, checkpoint_is_offered, "the follower's offer");
+    assert_int_equal(leader->makes, 0);
+    group_checkpoint_failed(fetcher->group, follower->id);
+    raft_world_wait(w, checkpoint_is_wanted, "the leader makes one");
+    c = (struct group_checkpoint){.id = 8, .index = leader->toy.index, .term = leader->toy.term};
+    group_checkpoint_made(leader->group, &c);
+    raft_world_run(w, 50 * NS_PER_MS);
+    fetcher->offered = 0;
+    group_checkpoint_failed(fetcher->group, leader->id);
+    raft_world_wait(w, checkpoint_is_offered, "the follower's offer again");
+}
+
 static bool second_is_offered(struct raft_world *w)
 {
     return w->n[w->watched].offered == 8;
@@ -278,6 +298,7 @@ int main(void)
         T(node_with_a_damaged_state_votes_on_and_is_refilled),
         T(follower_serves_and_the_leader_keeps_its_log),
         T(leader_serves_when_the_follower_fails_to),
+        T(a_source_that_fails_the_fetcher_is_replaced),
         T(leader_serves_as_soon_as_the_follower_starts_over),
         T(leader_serves_when_its_log_has_outrun_the_followers),
 #undef T
