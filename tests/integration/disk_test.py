@@ -295,12 +295,15 @@ def the_leaders_store_hangs(nodes, own):
     make(nodes[0], max_msgs=10)
     name = nodes[0].client().api("STREAM.INFO.S")["cluster"]["leader"]
     leader, disk = next(pair for pair in zip(nodes, own) if pair[0].name == name)
-    client, body = next(n for n in nodes if n is not leader).client(), "x" * 1000000
+    (healthy, _), (_, second_disk) = (pair for pair in zip(nodes, own) if pair[0] is not leader)
+    client, body = healthy.client(), "x" * 1000000
     disk.freeze()
+    second_disk.freeze()  # One working store is enough, since all logs are written.
     for _ in range(500):  # more than it keeps in memory, and appends without applying it
         eventually(lambda: client.js_pub("s.p", body, 30), 25, "an ack")  # what waited for long is refused
-    assert client.api("STREAM.INFO.S")["cluster"]["leader"] != name
+    assert client.api("STREAM.INFO.S")["cluster"]["leader"] == healthy.name
     disk.thaw()
+    second_disk.thaw()
     eventually(lambda: leader.client().api("STREAM.INFO.S")["state"]["last_seq"] == 500, 60, "that it has all")
 
 
