@@ -12,14 +12,16 @@
  * let them in and wait. */
 #define REFUSED_NS (60 * NS_PER_S)
 
-static bool majority_in_reach(const struct cut_off *c)
+/* Pass `links` from a link's callback: the group learns of a lost link only after it. */
+static bool majority_in_reach(const struct cut_off *c, struct cluster *links)
 {
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = group_members(c->group, members, ARRAY_COUNT(members)), voters = 0, there = 0;
     for (size_t i = 0; i < count; i++) {
         if (!members[i].voter) continue;
+        const struct cluster_peer *p = links == NULL ? NULL : cluster_peer(links, members[i].id);
         voters++;
-        there += !members[i].away;
+        there += !members[i].away && (p == NULL || p->up);
     }
     return voters == 0 || there * 2 > voters; /* 0: no cluster has formed yet */
 }
@@ -42,7 +44,7 @@ static void cut_off_step(struct env_timer *t)
 {
     struct cut_off *c = CONTAINER_OF(t, struct cut_off, timer);
     uint64_t now = env_mono(c->env).ns;
-    bool reach = majority_in_reach(c);
+    bool reach = majority_in_reach(c, NULL);
     /* Links cannot be rebuilt during a stall of this process, so the wait starts again after one.
      */
     if (!c->sent && now - c->stepped.ns > CUT_OFF_NS) c->since.ns = 0;
@@ -84,5 +86,5 @@ void cut_off_behind(struct cut_off *c, bool behind)
 
 bool cut_off_alone(const struct cut_off *c)
 {
-    return c->group != NULL && c->cluster != NULL && !majority_in_reach(c);
+    return c->group != NULL && c->cluster != NULL && !majority_in_reach(c, c->cluster);
 }
