@@ -188,7 +188,10 @@ static void examine_directory(struct exam *e)
     uint64_t figures[VITALS] = {0};
     vitals_read_directory(&e->directory, figures);
     checks_node(&s->findings, "This node", figures, s->moment.now_ns);
-    checks_backup(&s->findings, figures, s->oldest_stream_ns, s->moment.now_ns);
+    /* A store does not show its users. Only an earlier backup proves that one can be made. */
+    if (figures[VITAL_BACKUP_S] != 0) {
+        checks_backup(&s->findings, figures, s->oldest_stream_ns, s->moment.now_ns);
+    }
     if (quarantine_marked(&e->directory)) {
         findings_add(&s->findings, CONDITION_CORRUPT_STORE, "The node has marked %s as corrupt.",
                      e->directory.dir);

@@ -114,6 +114,18 @@ def test_consumers_streams_certificate_and_backup(env):
     assert DAY_S <= node.metric("nats_gannet_backup_age_seconds") < 2 * DAY_S
 
 
+def test_no_backup_is_asked_for_without_a_system_user(env, monkeypatch):
+    accounts = monitoring.ACCOUNTS.replace("users: [{user: admin, password: secret}]", "")
+    monkeypatch.setattr(monitoring, "ACCOUNTS", accounts)
+    cert, key = certs.Authority(env.folder + "/ca").make("server", days=20)
+    node = Node(env, config=f'allow_non_tls: true\ntls {{ cert_file: "{cert}", key_file: "{key}" }}').start()
+    monitoring.stream(node.client(), "S")
+    node.fault("clock_s", 8 * DAY_S)
+    found = examine(env, node.url)[1]
+    assert "certificate_expires" in found  # The node has seen the days pass.
+    assert "no_recent_backup" not in found
+
+
 def test_the_time_of_a_backup_reaches_all_nodes_and_survives_a_restart(env):
     first, second = monitoring.start(monitoring.cluster(env, size=2))
     pathlib.Path(first.store, "jetstream", "last-backup").write_text(f"{int(time.time()) - 9 * DAY_S}\n")

@@ -62,6 +62,15 @@ bool survey_next(struct survey *s, struct survey_item *out)
     return true;
 }
 
+/* Returns whether a user can log in to the system account, which `gannet backup` needs. */
+static bool backup_possible(const struct broker_options *o)
+{
+    for (size_t i = 0; i < o->user_count; i++) {
+        if (o->users[i].account != NULL && o->users[i].account->system) return true;
+    }
+    return o->operator_mode && accounts_system(o->accounts)->claims != NULL;
+}
+
 void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
 {
     const struct broker_parts *p = m->parts;
@@ -75,5 +84,7 @@ void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
         }
     }
     checks_cluster(&s->findings, r, obstacle, s->moment.now_ns);
-    checks_backup(&s->findings, r->self->figures, s->oldest_stream_ns, s->moment.now_ns);
+    if (backup_possible(m->o)) {
+        checks_backup(&s->findings, r->self->figures, s->oldest_stream_ns, s->moment.now_ns);
+    }
 }
