@@ -233,6 +233,7 @@ static enum copy_outcome copy_repeated(struct copy *c, const struct store_msg *m
 {
     if (!c->full_rules || m->time_ns <= stream_counts(c->to).last_ns) return COPY_DONE;
     c->source->missed++;
+    c->source->missed_upto = m->seq;
     return COPY_SKIPPED;
 }
 
@@ -263,7 +264,7 @@ static enum copy_outcome copy_one(struct copy *c, const struct store_msg *m)
 
 /* ---- a command ---- */
 
-/* Tells the origin that this source has finished with a message. A work queue keeps a skipped one. */
+/* Tells the origin that this source has finished with a message. It keeps a skipped one. */
 static void copy_release(struct copy *c, stream_seq seq, enum copy_outcome outcome)
 {
     int retention = c->from->config.retention;
@@ -273,7 +274,7 @@ static void copy_release(struct copy *c, stream_seq seq, enum copy_outcome outco
             (void)consumer_deliver(c->consumer, seq, c->apply->state->now_ns);
         (void)consumer_settle(c->consumer, seq);
     }
-    bool releases = c->full_rules ? !queue || outcome == COPY_DONE : queue;
+    bool releases = c->full_rules ? outcome == COPY_DONE : queue;
     if (!releases || retention == RETENTION_LIMITS) return;
     store_cursor_close(&c->cursor);
     retention_release(c->from, seq);

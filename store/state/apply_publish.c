@@ -406,7 +406,10 @@ stream_seq apply_publish_take(struct stream *s, const struct command_publish *c,
     if ((c->flags | s->apply->checks) == 0) return seq;
     /* A message that no consumer wants is not stored, but its rollup and purge take effect. */
     bool stored = m.seq != 0;
-    if (!stored && state_level(s->state) < LEVEL_RETENTION) return seq;
+    if (!stored && state_level(s->state) < LEVEL_RETENTION) {
+        if (s->config.mirror_count == 0) return seq;
+        stored = true; /* Earlier levels treat a mirror's message as stored in any case. */
+    }
     if (stored && (c->flags & PUBLISH_SCHEDULE)) apply_schedule_add(s, seq, c->due_ns);
     if ((c->flags & PUBLISH_UNSCHEDULE) && subject_is_literal(c->scheduler))
         bulk_remove(s, c->scheduler, seq + 1);

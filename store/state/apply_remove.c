@@ -42,12 +42,15 @@ struct termination {
     uint64_t cseq;
 };
 
+#define TERMINATIONS_MAX 1024 /* advisories for one command; more would stall other clients */
+
 /* Notes a pending message that a limit or a delete request removes. The watcher is notified after
  * the command, because it may use the consumer index that the caller is walking. */
 static void terminate(struct consumer *c, const struct consumer_pending *p)
 {
     struct state *state = c->stream->state;
     if (p == NULL || state->purging || c->config.ack_policy == ACK_POLICY_NONE) return;
+    if (state->terminations.bytes >= TERMINATIONS_MAX * sizeof(struct termination)) return;
     struct termination t = {c->id, p->deliveries, p->sseq, p->first_cseq};
     writer_put(&state->terminations, &t, sizeof t);
 }

@@ -28,12 +28,24 @@ static size_t run_index(const struct given_up *g, stream_seq sseq)
     return low;
 }
 
+static struct given_up_run *allocation(const struct given_up *g)
+{
+    return g->erased == 0 ? g->runs : g->runs - g->erased;
+}
+
+/* Moves the runs to the start of the allocation, and leaves as much room again behind them. */
+static void runs_grow(struct given_up *g)
+{
+    struct given_up_run *start = allocation(g);
+    if (g->erased != 0) memmove(start, g->runs, g->run_count * sizeof *g->runs);
+    g->erased = 0;
+    g->run_max = g->run_count < RUNS_MIN ? RUNS_MIN : g->run_count * 2;
+    g->runs = check_realloc(start, g->run_max * sizeof *g->runs);
+}
+
 static void run_insert(struct given_up *g, size_t index, struct given_up_run run)
 {
-    if (g->run_count == g->run_max) {
-        g->run_max = g->run_max == 0 ? RUNS_MIN : g->run_max * 2;
-        g->runs = check_realloc(g->runs, g->run_max * sizeof *g->runs);
-    }
+    if (g->run_count == g->run_max) runs_grow(g);
     memmove(g->runs + index + 1, g->runs + index, (g->run_count - index) * sizeof *g->runs);
     g->runs[index] = run;
     g->run_count++;
@@ -42,6 +54,12 @@ static void run_insert(struct given_up *g, size_t index, struct given_up_run run
 static void runs_erase(struct given_up *g, size_t index, size_t count)
 {
     g->run_count -= count;
+    if (index == 0) { /* Limits remove the oldest message again and again. */
+        g->runs += count;
+        g->run_max -= count;
+        g->erased += count;
+        return;
+    }
     memmove(g->runs + index, g->runs + index + count, (g->run_count - index) * sizeof *g->runs);
 }
 
@@ -62,7 +80,7 @@ static bool run_continues(const struct given_up_run *run, const struct given_up_
 
 void given_up_clear(struct given_up *g)
 {
-    free(g->runs);
+    free(allocation(g));
     *g = (struct given_up){.changed = g->changed || g->count != 0};
 }
 

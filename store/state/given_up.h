@@ -21,6 +21,7 @@ struct given_up_run {
 struct given_up {
     struct given_up_run *runs; /* ascending */
     size_t run_count, run_max;
+    size_t erased;  /* runs of the allocation that lie before `runs` */
     uint64_t count; /* messages */
     bool changed;   /* since the last flush */
 };

@@ -367,7 +367,8 @@ static void save_given_up(struct save *v, struct consumer *c)
 static void save_consumer(struct save *v, struct consumer *c)
 {
     save_given_up(v, c);
-    charge(v->state, &c->charged, c->pending_max * sizeof *c->pending);
+    size_t runs_bytes = (c->given_up.erased + c->given_up.run_max) * sizeof *c->given_up.runs;
+    charge(v->state, &c->charged, c->pending_max * sizeof *c->pending + runs_bytes);
     save_list(v, c);
     if (c->list_saved && c->latest == NULL) {
         struct key list = key_consumer('l', c);

@@ -97,11 +97,21 @@ void sources_link(struct stream *s)
     }
 }
 
+/* Returns the sequence up to which the source passed messages without taking them: a mirror whose
+ * origin was recreated, or a counter stream whose origin is none. They exist only in the origin. */
+static stream_seq skipped_upto(const struct source_apply *source)
+{
+    if (!source->stream->config.allow_msg_counter) return source->missed_upto;
+    const struct stream *origin = state_stream_by_id(source->stream->state, source->origin);
+    return origin != NULL && !origin->config.allow_msg_counter ? source->seq : 0;
+}
+
 static void source_leave(struct source_apply *source)
 {
     if (!list_linked(&source->reader)) return;
     list_remove(&source->reader);
-    retention_reader_left(state_stream_by_id(source->stream->state, source->origin), source->seq);
+    stream_seq copied = skipped_upto(source) != 0 ? 0 : source->seq;
+    retention_reader_left(state_stream_by_id(source->stream->state, source->origin), copied);
 }
 
 void sources_leave(struct stream *s)
@@ -148,6 +158,7 @@ void source_attach(struct source_apply *source, struct stream *origin)
         source->seq = start_before(source->config, origin);
     }
     source->origin = origin->id;
+    source->missed_upto = 0;
     source_link(source);
     if (s->config.mirror_count != 0 && full_rules(s) && !restored)
         mirror_align(s, origin, source->seq);
@@ -289,6 +300,7 @@ static bool source_continue(struct source_apply *source, struct source_apply *ol
         source->seq = old[i].seq;
         source->active_ns = old[i].active_ns;
         source->missed = old[i].missed;
+        source->missed_upto = old[i].missed_upto;
         if (source->stream->config.sealed) source_leave(&old[i]);
         list_remove(&old[i].reader);
         old[i].active_ns = 0; /* it was not removed, so there is nothing to remember */
@@ -347,6 +359,7 @@ static bool source_matches(const struct source_apply *source, struct text subjec
 
 bool source_needs(const struct source_apply *source, stream_seq seq, struct text subject)
 {
+    if (seq <= skipped_upto(source)) return source_matches(source, subject);
     /* A source that names a consumer leaves it to that consumer to keep its messages. */
     return seq > source->seq && source->consumer.bytes == 0 && source_matches(source, subject);
 }
@@ -390,6 +403,7 @@ void sources_save(const struct stream *s, struct writer *w)
     const struct stream_apply *apply = s->apply;
     for (size_t i = 0; i < apply->source_count; i++) {
         writer_u64(w, apply->sources[i].missed);
+        writer_u64(w, apply->sources[i].missed_upto);
     }
     writer_u32(w, (uint32_t)apply->former_count);
     for (size_t i = 0; i < apply->former_count; i++) {
@@ -404,6 +418,7 @@ void sources_load(struct stream *s, struct reader *r)
     struct stream_apply *apply = s->apply;
     for (size_t i = 0; i < apply->source_count; i++) {
         apply->sources[i].missed = reader_u64(r);
+        apply->sources[i].missed_upto = reader_u64(r);
     }
     uint32_t count = reader_u32(r);
     if (count > FORMER_MAX) r->bad = true;

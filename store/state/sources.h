@@ -25,6 +25,7 @@ struct source_apply {
     stream_seq seq;          /* every message up to here is copied or skipped */
     int64_t active_ns;       /* time of the last copy command; 0: never */
     uint64_t missed;         /* mirror: messages of a recreated origin whose sequences were taken */
+    stream_seq missed_upto;  /* the last of those; the origin keeps them for this mirror */
     struct list_node reader; /* in the origin's `readers` */
     struct text consumer;    /* name of the origin's consumer that holds the position, or empty */
     struct text *filters;
@@ -64,13 +65,13 @@ struct stream_transform source_shown(const struct stream_source *c);
 struct consumer *source_consumer(const struct source_apply *source, const struct stream *origin);
 /* Returns the error that stops a source whose consumer is missing or unsuitable, else JS_OK. */
 int source_consumer_error(const struct source_apply *source, const struct stream *origin);
-/* Returns true if the source has yet to copy this message. */
+/* Returns true if the source has yet to copy this message, or had to skip it. */
 bool source_needs(const struct source_apply *source, stream_seq seq, struct text subject);
 /* Returns true if the source has certainly copied this message. */
 bool source_copied(const struct source_apply *source, stream_seq seq, struct text subject);
 
-/* The part of a stream's row that LEVEL_SOURCES added: for each source u64 missed; u32 count of
- * removed sources, and for each u64 identity, u32 origin, u64 seq. */
+/* The part of a stream's row that LEVEL_SOURCES added: for each source u64 missed and u64
+ * missed_upto; u32 count of removed sources, and for each u64 identity, u32 origin, u64 seq. */
 void sources_save(const struct stream *s, struct writer *w);
 void sources_load(struct stream *s, struct reader *r);
 /* Links the stream's sources to their origins once all streams are loaded. */

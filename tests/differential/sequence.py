@@ -278,7 +278,12 @@ class Sequence:
         if self.consumers:
             step(self.random.choice(list(self.consumers)))
 
+    def leaves_copied_jobs(self, key: tuple[str, str]) -> bool:
+        return self.avoids("deleted-worker", self.streams[key[0]]["retention"] == "workqueue" and self.copies())
+
     def change_filters(self, key: tuple[str, str]) -> None:
+        if self.leaves_copied_jobs(key):
+            return
         if self.avoids("refiltered-pending", self.held[key] or "num_redelivered" in self.unsure[key]):
             return
         if self.avoids("refiltered-last", self.consumers[key]["deliver_policy"].startswith("last")):
@@ -289,12 +294,14 @@ class Sequence:
         self.put_consumer(key, {**self.consumers[key], "filter_subjects": filters})
 
     def delete_consumer(self, key: tuple[str, str]) -> None:
-        if self.avoids("deleted-worker", self.streams[key[0]]["retention"] == "workqueue" and self.copies()):
+        if self.leaves_copied_jobs(key):
             return
         self.api(f"CONSUMER.DELETE.{key[0]}.{key[1]}")
         del self.consumers[key]
 
     def reset_consumer(self, key: tuple[str, str]) -> None:
+        if self.leaves_copied_jobs(key):
+            return
         self.explain("unneeded")  # no reset beyond the end
         if "error" not in self.api(f"CONSUMER.RESET.{key[0]}.{key[1]}", {"seq": self.reached_sequence(key[0])}):
             self.held[key] = {}
@@ -311,6 +318,9 @@ class Sequence:
         seq = self.random.choice(sorted(self.held[key]))
         deliveries, consumer_seq = self.held[key].pop(seq)
         kind = self.random.choice([b"+ACK"] * 5 + [b"-NAK"] * 3 + [b"+TERM"])
+        removed = seq < self.state[key[0]]["first_seq"] or seq in self.state[key[0]].get("deleted", [])
+        if self.avoids("removed-pending", kind == b"-NAK" and removed):
+            return
         subject = f"$JS.ACK.{key[0]}.{key[1]}.{deliveries}.{seq}.{consumer_seq}.1.0"
         self.pair.same(f"{kind.decode()} {seq} of {key}", lambda client: client.request(subject, kind, TIMEOUT_S).data)
         if kind == b"-NAK":

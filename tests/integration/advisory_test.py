@@ -104,3 +104,20 @@ def test_requests_to_move_data_are_refused(env):
     ):
         for subject in subjects.split():
             assert client.request("$JS.API." + subject, b"{}", 10).json()["error"]["err_code"] == 10036
+
+
+def test_one_command_sends_a_limited_number_of_terminated_advisories(env):
+    env.only_gannet()
+    c = env.server().client()
+    stream(c, "S", allow_rollup_hdrs=True)
+    consumer(c, "S", "c", max_ack_pending=-1, ack_wait=600 * 10**9)
+    for _ in range(1100):
+        c.pub("S.a", "x")
+    inbox = c.sub(c.new_inbox())
+    c.pub("$JS.API.CONSUMER.MSG.NEXT.S.c", '{"batch": 1100}', inbox.subject)
+    inbox.take(1100, 30)
+    advisories = listen(c, ">")
+    c.request("S.a", b"", 10, {"Nats-Rollup": "all"})
+    c.api("STREAM.INFO.S")
+    subjects = [message.subject for message in advisories.take(1025, 30)]
+    assert subjects == [PREFIX + "CONSUMER.MSG_TERMINATED.S.c"] * 1024 + [PREFIX + "API"]

@@ -246,3 +246,40 @@ def test_only_a_clients_message_cancels_a_schedule(env, cancelled):
     schedule("S.now", "S.later", -1)
     eventually(lambda: c.api("STREAM.MSG.GET.S", {"last_by_subj": "S.done"}))
     assert ("S.result" in c.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"]) != cancelled
+
+
+def test_an_interest_stream_keeps_what_its_readers_had_to_skip(env):
+    env.only_gannet()
+    c = env.server().client()
+    stream(c, "S", retention="interest")
+    stream(c, "M", subjects=[], mirror={"name": "S"})
+    publish(c, "S.a", 3)
+    eventually(lambda: messages(c, "M") == 3)
+    c.api("STREAM.DELETE.S")
+    stream(c, "S", retention="interest")
+    publish(c, "S.a", 4)
+    eventually(lambda: messages(c, "M") == 4)
+    stream(c, "T", retention="interest")
+    stream(c, "C", subjects=[], sources=[{"name": "T"}], allow_msg_counter=True)
+    publish(c, "T.a", 3)
+    eventually(lambda: c.api("STREAM.INFO.C")["sources"][0]["lag"] == 0)
+    for origin, reader in (("S", "M"), ("T", "C")):
+        consumer(c, origin, "c")
+        c.api(f"CONSUMER.DELETE.{origin}.c")  # starts a sweep
+        assert messages(c, origin) == 3
+        c.api("STREAM.DELETE." + reader)
+        eventually(lambda origin=origin: messages(c, origin) == 0)
+
+
+def test_pipelined_ack_alls_settle_given_up_messages(env):
+    env.only_gannet()
+    c = env.server().client()
+    stream(c, "S", retention="interest")
+    consumer(c, "S", "c", ack_policy="all", max_deliver=1, ack_wait=10**8)
+    publish(c, "S.a", 3)
+    inbox = c.sub(c.new_inbox())
+    c.pub("$JS.API.CONSUMER.MSG.NEXT.S.c", '{"batch": 4}', inbox.subject)
+    held = inbox.take(3, 10)
+    eventually(lambda: c.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0)
+    c.send(b"".join(f"PUB {message.reply} 0\r\n\r\n".encode() for message in held))
+    eventually(lambda: messages(c, "S") == 0)

@@ -153,6 +153,17 @@ static size_t seqs_order(stream_seq *seqs, size_t count)
     return kept;
 }
 
+/* Keeps the highest of an ack-all consumer's ascending acks, which covers the others, and those of
+ * given-up messages, which it doesn't cover. Returns how many are left. */
+static size_t ack_all_needed(const struct consumer *c, stream_seq *seqs, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (i + 1 == count || given_up_find(&c->given_up, seqs[i]) != NULL) seqs[kept++] = seqs[i];
+    }
+    return kept;
+}
+
 void ack_flush(struct js_consumer *jc)
 {
     struct js_acks *a = &jc->client.acks;
@@ -161,13 +172,10 @@ void ack_flush(struct js_consumer *jc)
     size_t count = seqs_order(a->seqs, a->count);
     struct list none;
     list_init(&none);
-    if (all) {
-        struct command_ack c = {.kind = ACK_ALL, .seq_count = 1};
-        ack_propose(jc, &c, a->seqs + count - 1, &a->replies);
-    }
-    for (size_t at = 0; !all && at < count; at += ACK_COMMAND_SEQS) {
+    if (all) count = ack_all_needed(jc->consumer, a->seqs, count);
+    for (size_t at = 0; at < count; at += ACK_COMMAND_SEQS) {
         size_t n = count - at < ACK_COMMAND_SEQS ? count - at : ACK_COMMAND_SEQS;
-        struct command_ack c = {.kind = ACK_ACK, .seq_count = (uint32_t)n};
+        struct command_ack c = {.kind = all ? ACK_ALL : ACK_ACK, .seq_count = (uint32_t)n};
         ack_propose(jc, &c, a->seqs + at, at + n == count ? &a->replies : &none);
     }
     a->count = 0;

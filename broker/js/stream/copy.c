@@ -192,6 +192,7 @@ static void copy_done(struct proposal *p, const void *result)
     struct engine *e = js->engine;
     js->copying = false;
     js->copy_blocked = r->error != JS_OK;
+    e->expiry_dirty = true; /* The command may have started a sweep of the origin. */
     if (e->started) copy_wake(e);
     engine_stream_release(js);
     engine_drop(e);
