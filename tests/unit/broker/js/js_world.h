@@ -102,6 +102,12 @@ void group_handover(struct group *g, node_id wanted, void (*done)(void *ctx), vo
     (void)g, (void)wanted, (void)done, (void)ctx;
 }
 
+bool group_allow_user_transfer(struct group *g)
+{
+    (void)g;
+    return true;
+}
+
 int group_member_remove(struct group *g, node_id id)
 {
     (void)g, (void)id;
