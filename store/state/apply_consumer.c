@@ -295,6 +295,24 @@ static size_t deliver_next(struct state *s, struct consumer *c, size_t count, si
     return count;
 }
 
+/* Moves delivered towards `to`, but never past a message for this consumer. The leader infers from
+ * counts that there is none, and errs if a message in flight was removed or delivered meanwhile. */
+static void deliver_skip(struct state *s, struct consumer *c, stream_seq to)
+{
+    stream_seq scanned = c->delivered.sseq;
+    if (to <= scanned) return;
+    if (state_level(s) >= LEVEL_RETENTION && (consumer_counting(c) || c->num_pending != 0)) {
+        struct store_msg m;
+        int rc = E_AGAIN;
+        if (consumer_counting(c) || to - scanned > SCAN_SPAN) return;
+        while (rc == E_AGAIN && scanned < to)
+            rc = consumer_next(c, scanned, &s->cursor, &scanned, &m);
+        if (rc != E_AGAIN) apply_read(rc);
+        if (rc == 0 && m.seq <= to) to = m.seq - 1;
+    }
+    consumer_skip(c, to);
+}
+
 /* The sequences that come first and last in the list; false: it is empty. */
 static bool list_ends(struct reader list, stream_seq *first, stream_seq *last)
 {
@@ -378,7 +396,7 @@ static void deliver(struct apply *a,
     size_t count = deliver_fresh(s, c, command.fresh, again);
     if (next) count = deliver_next(s, c, count, again + command.fresh_count);
     stream_seq end = stream_counts(c->stream).last;
-    consumer_skip(c, command.skip_to < end ? command.skip_to : end);
+    deliver_skip(s, c, command.skip_to < end ? command.skip_to : end);
     apply_dirty_consumer(c);
     a->result.consumer = c;
     a->result.count = count;

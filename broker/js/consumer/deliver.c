@@ -34,6 +34,7 @@
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/state/level.h"
+#include "store/state/retention.h"
 
 /* ---- what there is ---- */
 
@@ -296,6 +297,7 @@ static stream_seq deliver_end(const struct js_consumer *jc, uint64_t picked)
     const struct consumer *c = jc->consumer;
     if (consumer_counting(c) || c->num_pending != jc->leader.fresh_in_flight + picked) return 0;
     if (deliver_room(jc) <= picked) return 0;
+    if (state_level(jc->engine->o.state) < LEVEL_RETENTION) return 0; /* apply wouldn't check it */
     LIST_FOREACH (n, &jc->leader.flights) {
         if (CONTAINER_OF(n, struct js_flight, node)->ahead) return 0;
     }

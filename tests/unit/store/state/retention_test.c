@@ -11,6 +11,7 @@
 #define NO_SOURCES "{\"name\":\"T\",\"subjects\":[\"t\"]}"
 #define ONCE "{\"durable_name\":\"c\",\"ack_policy\":\"explicit\",\"max_deliver\":1}"
 #define WORKER "{\"durable_name\":\"d\",\"ack_policy\":\"explicit\"}"
+#define FILTERED "{\"durable_name\":\"f\",\"ack_policy\":\"explicit\",\"filter_subject\":\"s.a\"}"
 
 static void set_level(uint32_t level)
 {
@@ -224,6 +225,27 @@ static void a_restored_consumer_keeps_its_start_beyond_the_end(void **state)
     assert_int_equal(stream_consumer(named("S"), TEXT("c"))->num_pending, 2);
 }
 
+/* The leader's count of waiting messages is wrong when one in flight was removed meanwhile. */
+static void a_delivery_never_skips_a_matching_message(void **unused)
+{
+    (void)unused;
+    set_level(LEVEL_RETENTION);
+    struct stream *s = state_world_stream(&w, QUEUE);
+    struct consumer *c = state_world_consumer(&w, s, FILTERED);
+    publish(1);
+    assert_int_not_equal(state_world_put(&w, s, "s.b", "x"), 0);
+    publish(1);
+    const stream_seq first = 1;
+    const struct command_deliver d = {
+        .stream = s->id, .consumer = c->id, .skip_to = 3, .fresh_count = 1};
+    struct writer command;
+    writer_init(&command, 0);
+    entry_put_deliver(&command, &d, &first, NULL);
+    state_world_apply(&w, &command);
+    assert_int_equal(c->delivered.sseq, 2);
+    assert_int_equal(state_world_deliver(&w, c, 3, 3), JS_OK);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -238,6 +260,7 @@ int main(void)
         TEST(a_removed_source_keeps_its_position_across_a_restart),
         TEST(a_restored_stream_resumes_its_sources),
         TEST(a_restored_consumer_keeps_its_start_beyond_the_end),
+        TEST(a_delivery_never_skips_a_matching_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
