@@ -108,6 +108,17 @@ bool group_allow_user_transfer(struct group *g)
     return true;
 }
 
+bool group_leads(const struct group *g)
+{
+    (void)g;
+    return false;
+}
+
+void group_absent(struct group *g, node_id id)
+{
+    (void)g, (void)id;
+}
+
 int group_member_remove(struct group *g, node_id id)
 {
     (void)g, (void)id;
