@@ -64,14 +64,17 @@ static void step_free(struct upgrade_step *u)
     free(u);
 }
 
-static void move_buckets(const struct upgrade_step *u, struct store_stream *ss)
+/* Returns false if a bucket could not be read. */
+static bool move_buckets(const struct upgrade_step *u, struct store_stream *ss)
 {
     const struct subject_buckets *b = &ss->subjects.buckets;
-    if (u->thaws != ss->store->pages.thaws) return;
+    if (u->thaws != ss->store->pages.thaws) return true;
     for (size_t i = 0; i < u->count && b->count != 0 && b->moved == u->items[i].number; i++) {
+        if (!u->items[i].read && !subject_buckets_resident(ss, b->moved)) return false;
         if (u->items[i].read) subject_buckets_adopt(ss, b->moved, u->items[i].result);
         subject_buckets_move(ss);
     }
+    return true;
 }
 
 static void add_summaries(const struct upgrade_step *u, struct store_stream *ss)
@@ -85,19 +88,23 @@ static void add_summaries(const struct upgrade_step *u, struct store_stream *ss)
     ss->unsummarized = u->next > ss->last ? 0 : u->next;
 }
 
+/* No client waits for the upgrade, so a failed read must not stop the node. The next flush resumes
+ * the upgrade, with the other streams first. */
 static void step_done(struct env_job *job)
 {
     struct upgrade_step *u = CONTAINER_OF(job, struct upgrade_step, job);
     struct store *s = u->store;
     struct store_stream *ss = store_stream_by_id(s, u->id);
-    if (ss != NULL) {
-        if (u->next == 0) move_buckets(u, ss);
-        if (u->next != 0) add_summaries(u, ss);
-        store_dirty(ss);
+    bool failed = ss != NULL && u->next == 0 && !move_buckets(u, ss);
+    if (ss != NULL && u->next != 0) add_summaries(u, ss);
+    if (ss != NULL) store_dirty(ss);
+    if (failed) {
+        list_remove(&ss->old);
+        list_push_back(&s->old_streams, &ss->old);
     }
     step_free(u);
     pages_trim(&s->pages);
-    upgrade_continue(s);
+    if (!failed) upgrade_continue(s);
 }
 
 static void plan_buckets(struct upgrade_step *u, const struct subject_buckets *b)

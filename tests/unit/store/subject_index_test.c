@@ -310,6 +310,27 @@ static void an_upgrade_resumes_after_crashes_and_leaves_no_old_rows(void **state
     end();
 }
 
+static void an_unreadable_bucket_only_postpones_the_upgrade(void **state)
+{
+    (void)state;
+    begin(MIB(64), 0, false);
+    fill_keys(2000);
+    restart();
+    struct kv *kv = mem_kv_open(w.kv);
+    struct kv_iter *it = kv->ops->iter_new(kv, KV_STATE, false);
+    kv->ops->iter_seek(it, TEXT("S"));
+    struct text key = kv->ops->iter_key(it);
+    struct slice copy = slice_copy(key.at, key.bytes);
+    kv->ops->iter_free(it);
+    assert_true(mem_kv_spoil(w.kv, KV_STATE, kv_text(copy.at, copy.bytes)));
+    slice_release(&copy);
+    store_upgrade(w.store);
+    step_env_run_all(w.env);
+    assert_false(store_subjects_ordered(w.ss));
+    assert_true(store_has(w.ss, 2000));
+    end();
+}
+
 /* The split of a count into parts is replicated state, so the layout must not show in it. */
 static void a_wide_count_is_cut_alike_during_and_after_the_upgrade(void **state)
 {
@@ -343,6 +364,7 @@ int main(void)
         cmocka_unit_test(a_read_that_a_flush_overtook_is_discarded),
         cmocka_unit_test(new_keys_past_the_budget_stay_within_it_and_cost_one_read_each),
         cmocka_unit_test(an_upgrade_resumes_after_crashes_and_leaves_no_old_rows),
+        cmocka_unit_test(an_unreadable_bucket_only_postpones_the_upgrade),
         cmocka_unit_test(a_wide_count_is_cut_alike_during_and_after_the_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
