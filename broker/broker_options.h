@@ -27,16 +27,16 @@ struct broker_user {
 };
 /* The WebSocket listener. */
 struct broker_websocket {
-    const char *host;     /* NULL: off */
+    const char *host;      /* NULL: off */
     const char *advertise; /* instead of it, to clients */
-    int port;             /* 0: any */
-    struct tls_conf *tls; /* NULL: plain */
+    int port;              /* 0: any */
+    struct tls_conf *tls;  /* NULL: plain */
     uint64_t handshake_timeout_ns;
     bool same_origin;
     const char *const *origins; /* "https://example.com"; none: any */
     size_t origin_count;
-    const struct broker_user *no_auth_user; /* here instead of the server's; NULL: that one */
-    const char *user, *password, *token;    /* Replace the server's on this port; NULL: none. */
+    const struct broker_user *no_auth_user;     /* here instead of the server's; NULL: that one */
+    const char *user, *password, *token;        /* Replace the server's on this port; NULL: none. */
     uint64_t auth_timeout_ns, ping_interval_ns; /* 0: the server's. */
     const char *headers; /* added to the answer: lines that end in CRLF; NULL: none */
     /* Names of cookies that stand for what a CONNECT doesn't say; NULL: none. */
@@ -55,39 +55,41 @@ struct broker_options {
     char server_id[64]; /* N + 55 base32 */
     const char *version;
     const char *gannet_version, *git_commit; /* Of this build, for monitoring; NULL: not known. */
-    const char *cluster_name; /* NULL: not clustered */
-    const struct cluster_route *routes; /* as configured, shown in /varz */
+    const char *cluster_name;                /* NULL: not clustered */
+    const struct cluster_route *routes;      /* as configured, shown in /varz */
     size_t route_count;
-    const char *domain;       /* JetStream's; NULL: none */
-    bool js_lenient;          /* unknown members of JetStream's configs are ignored */
-    bool js_long_acks;        /* Ack subjects name the domain and the account. */
-    const char *host;         /* client listener */
-    int port;                 /* 0: any; the real one is in broker_port */
-    struct tls_conf *tls;     /* of clients; NULL: none. A reload may exchange it. */
-    bool allow_non_tls;       /* plain clients are let in beside */
+    const char *domain;                 /* JetStream's; NULL: none */
+    bool js_lenient;                    /* unknown members of JetStream's configs are ignored */
+    bool js_long_acks;                  /* Ack subjects name the domain and the account. */
+    const char *host;                   /* client listener */
+    int port;                           /* 0: any; the real one is in broker_port */
+    struct tls_conf *tls;               /* of clients; NULL: none. A reload may exchange it. */
+    bool allow_non_tls;                 /* plain clients are let in beside */
     const struct tls_conf *cluster_tls; /* of the links between nodes; for operators */
     struct route_gate *route_gate;      /* Checks the credentials of other nodes; NULL: none. */
-    const struct permissions *route_permissions; /* Publish: import; subscribe: export. NULL: all. */
+    const struct permissions
+        *route_permissions; /* Publish: import; subscribe: export. NULL: all. */
     const char *client_advertise;
     uint64_t max_payload, max_control_line, max_pending;
     uint32_t max_connections;
     bool no_clients; /* A max_connections of 0 is meant, and is not replaced by the default. */
-    uint32_t room_connections;  /* as many have a descriptor, whatever max_connections; 0: any number */
-    uint32_t max_subscriptions; /* of one connection; 0: any number */
-    uint32_t max_sub_tokens;    /* of one subscription's subject; 0: any number */
+    uint32_t
+        room_connections; /* as many have a descriptor, whatever max_connections; 0: any number */
+    uint32_t max_subscriptions;  /* of one connection; 0: any number */
+    uint32_t max_sub_tokens;     /* of one subscription's subject; 0: any number */
     uint32_t max_closed_clients; /* kept for /connz; 0: 10,000 */
-    bool no_advertise;          /* no connect_urls */
-    bool no_headers;            /* clients may send and get none */
+    bool no_advertise;           /* no connect_urls */
+    bool no_headers;             /* clients may send and get none */
     uint64_t ping_interval_ns, write_deadline_ns, auth_timeout_ns;
     uint32_t ping_max;
     uint64_t lame_duck_duration_ns, lame_duck_grace_ns;
     struct accounts *accounts;
     struct broker_user *users;
     size_t user_count;
-    const char *token; /* NULL: none */
+    const char *token;                      /* NULL: none */
     const struct broker_user *no_auth_user; /* who a client without credentials is; NULL: nobody */
-    struct account *no_auth_account; /* of clients of which nothing is asked; NULL: $G */
-    const char *default_jwt;         /* default_sentinel, for clients that send none; NULL: none. */
+    struct account *no_auth_account;        /* of clients of which nothing is asked; NULL: $G */
+    const char *default_jwt;  /* default_sentinel, for clients that send none; NULL: none. */
     bool password_beside_tls; /* The single user has a password, so verify_and_map maps nobody. */
     bool auth_required;
     bool operator_mode; /* users show JWTs; accounts have claims */
@@ -100,16 +102,17 @@ struct broker_options {
     int64_t js_max_ack_pending, js_max_request_batch, js_duplicate_window_ns; /* 0: no limit */
     int64_t js_default_max_consumers; /* Per stream, where nothing else limits them; <= 0: none. */
     const char *http_host;
-    int http_port; /* -1: off; 0: any */
-    int https_port;            /* the same over http_tls */
-    struct tls_conf *http_tls; /* NULL: there is no https_port */
+    int http_port;              /* -1: off; 0: any */
+    int https_port;             /* the same over http_tls */
+    struct tls_conf *http_tls;  /* NULL: there is no https_port */
     const char *http_base_path; /* NULL: none */
     struct broker_websocket websocket;
     struct broker_port leafnodes, gateway, mqtt;
-    /* The debug port of an ocis service instead of monitoring's endpoints: /healthz, /readyz, /metrics. The version is
-     * what X-NATS-VERSION says; NULL: monitoring. A token is asked for by /metrics; NULL: none. */
+    /* The debug port of an ocis service instead of monitoring's endpoints: /healthz, /readyz,
+     * /metrics. The version is what X-NATS-VERSION says; NULL: monitoring. A token is asked for by
+     * /metrics; NULL: none. */
     const char *debug_version, *debug_token;
-    const char *const *tags;    /* server_tags, shown in /varz */
+    const char *const *tags; /* server_tags, shown in /varz */
     size_t tag_count;
     const char *metadata; /* server_metadata, as a JSON object, shown there too; NULL: none */
     /* Reads the configuration again, as who asks over $SYS wants; why it can't. NULL: nobody may.
