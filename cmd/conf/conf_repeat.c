@@ -8,6 +8,10 @@
 
 #include "store/base/err.h"
 
+#define PERMISSIONS_KEYS "|permissions|permission|default_permissions|default_permission|"
+#define PUBLISH_KEYS "|publish|pub|import|"
+#define SUBSCRIBE_KEYS "|subscribe|sub|export|"
+
 /* A later block must keep one key of each row that the earlier block has a key of. */
 static const char *const guarded_rows[] = {
     "|store_dir|storedir|store|",
@@ -15,11 +19,13 @@ static const char *const guarded_rows[] = {
     "|password|pass|users|token|nkey|auth_callout|",
     "|authorization|authentication|accounts|",
     "|operator|operators|trusted|trusted_keys|resolver_pinned_accounts|",
-    "|permissions|permission|default_permissions|default_permission|",
+    PERMISSIONS_KEYS,
     "|tls|no_tls|",
     "|verify|verify_and_map|",
     "|pinned_certs|",
     "|routes|",
+    "|allowed_origins|allowed_origin|allow_origins|allow_origin|origins|origin|",
+    "|same_origin|",
 };
 
 static bool in_row(const char *row, const char *key)
@@ -44,10 +50,17 @@ static bool is_false(const struct conf_node *n)
     return disabled || (n->kind == CONF_BOOL && n->number == 0);
 }
 
+static const struct conf_node *first_member(const struct conf_node *map)
+{
+    return map != NULL && map->kind == CONF_MAP ? map->first : NULL;
+}
+
+/* An empty list of users asks for no login, so it counts as not given. */
 static const struct conf_node *member_in_row(const struct conf_node *map, const char *row)
 {
-    for (const struct conf_node *n = map->kind == CONF_MAP ? map->first : NULL; n; n = n->next) {
-        if (in_row(row, n->key)) return n;
+    for (const struct conf_node *n = first_member(map); n != NULL; n = n->next) {
+        bool no_users = n->kind == CONF_ARRAY && n->count == 0 && in_row("|users|", n->key);
+        if (in_row(row, n->key) && !no_users) return n;
     }
     return NULL;
 }
@@ -64,17 +77,121 @@ static const struct conf_node *dropped_member(const struct conf_node *earlier,
     return NULL;
 }
 
-/* Looks into the block itself, and into the tls and authorization blocks inside it. */
+/* ---- permissions ---- */
+
+/* A list of subjects is an array or a single subject. */
+static bool lists_subject(const struct conf_node *list, const struct conf_node *subject)
+{
+    if (list == NULL || subject->text == NULL) return false;
+    if (list->text != NULL && strcmp(list->text, subject->text) == 0) return true;
+    for (const struct conf_node *n = list->first; n != NULL; n = n->next) {
+        if (n->text != NULL && strcmp(n->text, subject->text) == 0) return true;
+    }
+    return false;
+}
+
+static const struct conf_node *dropped_deny(const struct conf_node *earlier,
+                                            const struct conf_node *later)
+{
+    if (earlier == NULL) return NULL;
+    if (earlier->kind != CONF_ARRAY) return lists_subject(later, earlier) ? NULL : earlier;
+    for (const struct conf_node *n = earlier->first; n != NULL; n = n->next) {
+        if (!lists_subject(later, n)) return earlier;
+    }
+    return NULL;
+}
+
+/* The value of `publish` or `subscribe` is the allow list itself, unless it is a map. */
+static const struct conf_node *allow_list(const struct conf_node *rule)
+{
+    return rule == NULL || rule->kind != CONF_MAP ? rule : conf_tree_get(rule, "allow");
+}
+
+static const struct conf_node *dropped_rule(const struct conf_node *earlier,
+                                            const struct conf_node *later)
+{
+    if (allow_list(earlier) != NULL && allow_list(later) == NULL) return allow_list(earlier);
+    return dropped_deny(conf_tree_get(earlier, "deny"), conf_tree_get(later, "deny"));
+}
+
+static const struct conf_node *dropped_permission(const struct conf_node *earlier,
+                                                  const struct conf_node *later)
+{
+    const struct conf_node *dropped =
+        dropped_rule(member_in_row(earlier, PUBLISH_KEYS), member_in_row(later, PUBLISH_KEYS));
+    if (dropped != NULL) return dropped;
+    return dropped_rule(member_in_row(earlier, SUBSCRIBE_KEYS),
+                        member_in_row(later, SUBSCRIBE_KEYS));
+}
+
+/* ---- a value and the one that replaces it ---- */
+
+struct pair {
+    const struct conf_node *earlier;
+    const struct conf_node *later; /* NULL for an account that the later block lacks. */
+    const struct conf_node *next;  /* The child of `earlier` that is compared next. */
+};
+
+static bool has_key(const struct conf_node *n, const char *row)
+{
+    return n->key != NULL && in_row(row, n->key);
+}
+
+/* Compares the two values themselves, without the blocks inside them. */
+static const struct conf_node *dropped_here(const struct conf_node *earlier,
+                                            const struct conf_node *later)
+{
+    if (has_key(earlier, "|accounts|")) return NULL; /* Its keys are names, not settings. */
+    if (has_key(earlier, "|deny|")) return dropped_deny(earlier, later);
+    const struct conf_node *dropped = dropped_member(earlier, later);
+    if (dropped != NULL) return dropped;
+    if (has_key(earlier, PUBLISH_KEYS) || has_key(earlier, SUBSCRIBE_KEYS))
+        return dropped_rule(earlier, later);
+    if (has_key(earlier, PERMISSIONS_KEYS) || has_key(earlier, "|authorization|"))
+        return dropped_permission(earlier, later);
+    bool emptied = later != NULL && later->count == 0 && earlier->count != 0;
+    return emptied && has_key(earlier, "|users|") ? earlier : NULL;
+}
+
+static const char *user_name(const struct conf_node *user)
+{
+    const struct conf_node *name = member_in_row(user, "|user|username|nkey|");
+    return name != NULL && name->text != NULL ? name->text : "";
+}
+
+/* Returns what takes the place of `child` in the later value, or NULL. */
+static const struct conf_node *successor(const struct pair *parent, const struct conf_node *child)
+{
+    if (has_key(child, PERMISSIONS_KEYS)) return member_in_row(parent->later, PERMISSIONS_KEYS);
+    if (child->key != NULL) return conf_tree_get(parent->later, child->key);
+    if (parent->later == NULL || !has_key(parent->earlier, "|users|")) return NULL;
+    for (const struct conf_node *n = parent->later->first; n != NULL; n = n->next) {
+        if (strcmp(user_name(n), user_name(child)) == 0) return n;
+    }
+    return NULL;
+}
+
+/* Returns a guarded setting at any depth of `earlier` that `later` drops, or NULL. */
 static const struct conf_node *dropped_guard(const struct conf_node *earlier,
                                              const struct conf_node *later)
 {
-    static const char *const inner[] = {"tls", "authorization"};
     if (later->null || is_false(later)) return NULL; /* The block is switched off on purpose. */
-    const struct conf_node *dropped = dropped_member(earlier, later);
-    for (size_t i = 0; i < ARRAY_COUNT(inner) && dropped == NULL; i++) {
-        const struct conf_node *was = conf_tree_get(earlier, inner[i]);
-        const struct conf_node *now = conf_tree_get(later, inner[i]);
-        if (was != NULL && now != NULL) dropped = dropped_member(was, now);
+    struct pair path[CONF_TREE_DEPTH_MAX + 1] = {{earlier, later, earlier->first}};
+    size_t depth = 1;
+    const struct conf_node *dropped = dropped_here(earlier, later);
+    while (dropped == NULL && depth != 0) {
+        struct pair *parent = &path[depth - 1];
+        const struct conf_node *was = parent->next;
+        if (was == NULL) {
+            depth--;
+            continue;
+        }
+        parent->next = was->next;
+        if (was->first == NULL || was->used) continue;
+        const struct conf_node *now = successor(parent, was);
+        if (now == NULL ? !has_key(parent->earlier, "|accounts|") : is_false(now)) continue;
+        dropped = dropped_here(was, now);
+        if (depth < ARRAY_COUNT(path)) path[depth++] = (struct pair){was, now, was->first};
     }
     return dropped;
 }
@@ -83,10 +200,11 @@ static int replace(struct conf_tree *t, struct conf_node *earlier, const struct 
 {
     bool scalar = earlier->kind != CONF_MAP && earlier->kind != CONF_ARRAY;
     earlier->replaced = true;
-    /* Defining a variable again, or overriding one value of an included file, is ordinary use. */
-    if (earlier->used || earlier->null || (scalar && earlier->file != later->file)) return 0;
+    if (earlier->used || earlier->null) return 0; /* Defining a variable again is ordinary use. */
     const struct conf_node *dropped = dropped_guard(earlier, later);
     if (dropped == NULL) {
+        /* So is overriding one value of an included file. */
+        if (scalar && earlier->file != later->file) return 0;
         conf_tree_warn(t, later, "\"%s\" is given again, so the one at %s:%d has no effect",
                        later->key, earlier->file, earlier->line);
         return 0;

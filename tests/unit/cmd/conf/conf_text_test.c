@@ -64,7 +64,7 @@ static const struct file_case {
     /* keys given twice */
     {BYTES("m {x: 1}\nn: 1\nm {y: 2}"), "{n:1,m:{y:2}}",
      "f:3:1: \"m\" is given again, so the one at f:1"},
-    {BYTES("m { deny: [x], deny: [y] }"), "{m:{deny:[y]}}", "\"deny\" is given again"},
+    {BYTES("m { deny: [x], deny: [y, x] }"), "{m:{deny:[y,x]}}", "\"deny\" is given again"},
     {BYTES("V: 1, m: $V, V: 2, n: $V"), "{m:1,V:2,n:2}", NULL},
     {BYTES("m {store_dir: x}\nm: false"), "{m:false}", "is given again"},
     {BYTES("m {user: u, pass: p}\nm {token: t}"), "{m:{token:t}}", "is given again"},
