@@ -139,7 +139,8 @@ static void check_user(struct conf_loader *l, const struct conf_user *u)
 {
     struct nkey key;
     if (u->nkey != NULL && (!nkey_decode(text_of(u->nkey), &key) || key.kind != 'U'))
-        conf_value_error(l, u->node, "not a valid public nkey for a user: \"%s\"", u->nkey);
+        conf_value_error(l, u->node, "not a valid public nkey for a user: \"%s\"",
+                         conf_value_shown(u->nkey));
     if (u->nkey != NULL && (u->name != NULL || u->password != NULL))
         conf_value_error(l, u->node, "nkey users do not take usernames or passwords");
     for (size_t i = 0; i < u->connection_types.count; i++) {
@@ -159,7 +160,7 @@ static void check_users(struct conf_loader *l, struct map *names, const struct c
         if (name == NULL) {
             conf_value_error(l, u->node, "user entry requires a user");
         } else if (map_get(names, text_of(name)) != NULL) {
-            conf_value_error(l, u->node, "duplicate user \"%s\" detected", name);
+            conf_value_error(l, u->node, "duplicate user \"%s\" detected", conf_value_shown(name));
         } else {
             struct name_entry *e = arena_alloc(&l->conf->arena, sizeof *e);
             e->name = name;

@@ -68,7 +68,7 @@ static void open_operator(struct conf_loader *l, const char *value)
     struct claims_operator *claims = NULL;
     struct text token = operator_text(&a, value);
     if (token.bytes == 0 || claims_operator_open(token, &claims, &why) != 0) {
-        conf_value_error(l, NULL, "operator \"%.60s\": %s", value, why);
+        conf_value_error(l, NULL, "operator \"%.60s\": %s", conf_value_shown(value), why);
     } else {
         size_t bytes = (c->operator_claims_count + 1) * sizeof *c->operator_claims;
         c->operator_claims = check_realloc(c->operator_claims, bytes);

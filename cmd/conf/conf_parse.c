@@ -306,7 +306,8 @@ void conf_parse_cluster_listen(struct conf_loader *l, const struct conf_node *n,
     const char *text;
     if (!conf_value_text(l, n, &text)) return;
     if (!parse_url(&l->conf->arena, text_of(text), &url)) {
-        conf_value_error(l, n, "cluster: could not parse address string \"%s\"", text);
+        conf_value_error(l, n, "cluster: could not parse address string \"%s\"",
+                         conf_value_shown_address(text));
         return;
     }
     c->given = true;
@@ -316,17 +317,13 @@ void conf_parse_cluster_listen(struct conf_loader *l, const struct conf_node *n,
     if (url.password != NULL) c->authorization.password = url.password;
 }
 
-static void
+static bool
 add_route(struct conf_loader *l, const struct conf_node *n, struct text url, struct conf_cluster *c)
 {
     struct conf_route route = {.port = ROUTE_PORT};
     if (!parse_url(&l->conf->arena, url, &route) || route.port <= 0 ||
         (route.host != NULL && strlen(route.host) > HOST_BYTES_MAX)) {
-        const char *sign = memrchr(url.at, '@', url.bytes); /* The password is not shown. */
-        const char *shown = sign == NULL ? url.at : sign + 1;
-        conf_value_error(l, n, "error parsing route url [\"%.*s\"]",
-                         (int)(url.at + url.bytes - shown), shown);
-        return;
+        return false;
     }
     if (route.host == NULL) { /* Usually a template's variable was empty. */
         conf_value_warn(l, n, "a route's URL has no host; this node dials 127.0.0.1:%lld instead",
@@ -339,6 +336,7 @@ add_route(struct conf_loader *l, const struct conf_node *n, struct text url, str
     if (c->route_count != 0) memcpy(grown, c->routes, c->route_count * sizeof *grown);
     c->routes = grown;
     c->routes[c->route_count++] = route;
+    return true;
 }
 
 /* A list of URLs; a string may hold several, separated by commas. */
@@ -353,7 +351,15 @@ void conf_parse_routes(struct conf_loader *l, const struct conf_node *n, void *t
         const char *at = urls.at[i];
         for (;;) {
             size_t bytes = strcspn(at, ", ");
-            if (bytes > 0) add_route(l, n, (struct text){.at = at, .bytes = bytes}, c);
+            if (bytes > 0 && !add_route(l, n, (struct text){.at = at, .bytes = bytes}, c)) {
+                /* A comma splits a password, so any part of the text may be a secret. */
+                conf_value_error(l, n,
+                                 "error parsing route url number %zu: expected "
+                                 "nats://[user:password@]host[:port]; percent-encode any comma, "
+                                 "slash or space in the password",
+                                 c->route_count + 1);
+                return;
+            }
             if (at[bytes] == 0) break;
             at += bytes + 1;
         }

@@ -12,6 +12,8 @@
 #include "cmd/conf/conf_load.h"
 #include "store/base/units.h"
 
+#define SECRET_KEY_CHARS_MIN 16 /* A seed that was cut short is still a secret. */
+
 #define ERRORS_MAX 20     /* shown; the rest would only be noise */
 #define WARNINGS_MAX 1000 /* More than a config has that sets every key without effect. */
 
@@ -242,12 +244,26 @@ bool conf_value_host_port(struct arena *a, const char *text, const char **host, 
     return true;
 }
 
+const char *conf_value_shown(const char *key)
+{
+    size_t base32 = strspn(key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567");
+    bool secret = (key[0] == 'S' || key[0] == 'P') && base32 >= SECRET_KEY_CHARS_MIN;
+    return secret ? "[a seed or private key, not shown]" : key;
+}
+
+const char *conf_value_shown_address(const char *address)
+{
+    const char *sign = strrchr(address, '@');
+    return sign == NULL ? address : sign + 1;
+}
+
 static bool value_listen(struct conf_loader *l, const struct conf_node *n, struct conf_listen *out)
 {
     const char *text, *host = NULL;
     if (!conf_value_text(l, n, &text)) return false;
     if (!conf_value_host_port(&l->conf->arena, text, &host, &out->port)) {
-        conf_value_error(l, n, "%s: could not parse address string \"%s\"", n->key, text);
+        conf_value_error(l, n, "%s: could not parse address string \"%s\"", n->key,
+                         conf_value_shown_address(text));
         return false;
     }
     if (host != NULL) out->host = host;

@@ -44,3 +44,7 @@ bool conf_value_texts(struct conf_loader *l, const struct conf_node *n, struct c
 bool conf_value_host_port(struct arena *a, const char *text, const char **host, int64_t *port);
 /* Go's syntax: "1m30s". */
 bool conf_value_duration(const char *text, int64_t *ns);
+
+/* These return what an error may quote: no nkey seed, and no login of a URL. */
+const char *conf_value_shown(const char *key);
+const char *conf_value_shown_address(const char *address);

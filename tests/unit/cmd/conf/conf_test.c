@@ -299,7 +299,8 @@ static const struct bad_case {
     {"jetstream: true\nserver_name: a\ncluster { port: -1 }",
      "jetstream cluster requires `cluster.name` to be set"},
     {"server_name: 'a b'", "server name cannot contain spaces"},
-    {"cluster { port: 1, routes: [\"nats://u:secret@a:x\"] }", "f:1:20: error parsing route url [\"a:x\"]"},
+    {"cluster { port: 1, routes: [\"nats://u:secret@a:x\"] }", "f:1:20: error parsing route url number 1: expected nats://[user:password@]host[:port]; "
+     "percent-encode any comma, slash or space in the password"},
     {"jetstream { key: abc }", "f:1:13: key: the store is not encrypted by the server; remove the "
                                "key and encrypt the volume"},
     {"operator: x\nresolver: MEMORY", "operator \"x\": it can't be read"},
