@@ -66,7 +66,7 @@ LOGGER_CODE(CERT_RELOAD, "CERT-RELOAD",
     "Check that certificate and key are complete and belong together.");
 LOGGER_CODE(MEMBER, "NOT-A-MEMBER",
     "A node is not a member of this cluster.",
-    "Follow the line's advice. A node with an empty store folder can always join.");
+    "If you removed the node, stop it. Otherwise follow the line's advice, or empty its store folder so that it joins again.");
 LOGGER_CODE(CLOCK, "CLOCK",
     "This node's clock differs from that of the majority.",
     "Synchronise the clocks, for example with NTP.");
@@ -86,7 +86,7 @@ LOGGER_CODE(FILE_FAILED, "FILE-FAILED",
     "A file or folder could not be created, written or deleted.",
     "Check the path, its owner and the free space.");
 LOGGER_CODE(START, "START-FAILED",
-    "The node cannot start or continue as configured, and exits with status 1.",
+    "The node cannot start or continue as configured, and exits with status 1, or with 75 if its store folder was not written by Gannet.",
     "Correct what this line and those before it name.");
 LOGGER_CODE(BUG, "INTERNAL-ERROR",
     "An internal check failed, and the node exits with status 70.",
