@@ -193,3 +193,12 @@ def test_the_first_pull_in_a_new_cluster_is_served_on_every_node(env):
     publish(clients[0], "S.a", 3)
     consumer(clients[0], "S", "c")
     assert sequences([pull(c, {"batch": 1, "no_wait": True}).next(10) for c in clients]) == [1, 2, 3]
+
+
+def test_the_code_for_deleting_a_future_message_depends_on_the_storage(env):
+    c = env.server().client()
+    for storage, code in (("file", 10057), ("memory", 10043)):
+        stream(c, storage, storage=storage)
+        publish(c, storage + ".a")
+        answer = c.request("$JS.API.STREAM.MSG.DELETE." + storage, b'{"seq": 2}', 10).json()
+        assert answer["error"]["err_code"] == code

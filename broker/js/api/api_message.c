@@ -69,8 +69,9 @@ void api_message_delete(struct api_call *c)
         api_fail(c, JS_BAD_REQUEST, "");
         return;
     }
-    /* nats-server answers 10043 only for a gap between the first and the last message. */
-    if (!c->stream->config.deny_delete && (b.seq < counts.first || b.seq > counts.last)) {
+    /* For file storage, nats-server answers 10043 only between the first and the last message. */
+    bool outside = b.seq < counts.first || b.seq > counts.last;
+    if (outside && !c->stream->config.deny_delete && c->stream->config.storage != STORAGE_MEMORY) {
         const char *why = b.seq > counts.last ? "stream store EOF" : "no message found";
         api_fail(c, JS_STREAM_MSG_DELETE_FAILED, why);
         return;
