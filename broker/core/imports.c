@@ -244,7 +244,6 @@ static bool keeps_reply(struct text reply)
     return reply.bytes == 0 || subject_starts(reply, TEXT("$JS.ACK."));
 }
 
-/* A fast batch's reply subject carries the batch's state, so JetStream needs it unchanged. */
 static bool is_fast_batch(struct text reply)
 {
     return reply.bytes > 4 && memcmp(reply.at + reply.bytes - 4, ".$FI", 4) == 0;
@@ -333,8 +332,9 @@ static bool service_deliver(struct sub *s, const struct message *m)
     struct slice told = {0};
     if (wants_info(im, m, to)) told = with_info(im, &out);
     struct latency *l = latency_new(&im->imports->o, &im->latency, im->target, m, im->share);
-    if (is_fast_batch(m->reply) && out.reply_account == NULL) out.reply_account = s->account;
-    if (keeps_reply(m->reply) || is_fast_batch(m->reply)) {
+    struct fast_origin origin = {.account = s->account, .reply = m->reply};
+    if (is_fast_batch(m->reply) && out.fast == NULL) out.fast = &origin;
+    if (keeps_reply(m->reply)) {
         latency_end(&im->imports->o, l, LATENCY_NO_REPLY, NULL);
     } else {
         a = answer_new(im->imports, im, m->reply);
@@ -345,9 +345,10 @@ static bool service_deliver(struct sub *s, const struct message *m)
     }
     size_t delivered = pass(im->imports, &out);
     slice_release(&told);
-    if (delivered == 0 && a != NULL) {
+    bool batched = out.fast != NULL && out.fast->taken;
+    if ((delivered == 0 || batched) && a != NULL) {
         a = map_get(&im->imports->answers, (struct text){.at = token, .bytes = sizeof token});
-        if (a != NULL) answer_missing(a, LATENCY_NOBODY);
+        if (a != NULL) answer_missing(a, batched ? LATENCY_NO_REPLY : LATENCY_NOBODY);
     }
     return delivered != 0;
 }

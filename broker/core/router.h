@@ -13,6 +13,13 @@ struct router;
 struct conn; /* broker/client/conn.h */
 struct env;
 
+/* A fast batch's reply subject carries the batch's state, so a stream needs the original one. */
+struct fast_origin {
+    struct account *account; /* The publisher's, and the only one in which `reply` may be used. */
+    struct text reply;
+    bool taken; /* A stream answers on `reply`, so the mapped reply subject is not needed. */
+};
+
 /* A message on its way. Texts are borrowed for the call; owner, when set, is what header and body lie in: whoever
  * keeps them takes a reference. header: the whole block with NATS/1.0 and its blank line; empty: none. */
 struct message {
@@ -22,7 +29,7 @@ struct message {
     struct slice owner;
     struct conn *from;     /* publishing connection; NULL: inside */
     struct trace *trace;   /* core/trace.h; NULL: nobody follows it */
-    struct account *reply_account; /* Where a fast batch's acks go after an import; NULL: `account`. */
+    struct fast_origin *fast; /* Set if an import has mapped the reply subject of a fast batch. */
     bool imported;         /* it comes from another account */
     bool streamed;         /* by a stream's import: it goes no further */
     bool answer;           /* JetStream's or the system's: nobody is asked by it */

@@ -138,10 +138,12 @@ static void fast_timer(struct wheel_entry *w)
     fast_end(CONTAINER_OF(w, struct fast, timer));
 }
 
-static struct fast *fast_find(struct js_stream *js, struct text id)
+/* Each account has its own batch ids, so that no account can redirect the answers of another. */
+static struct fast *fast_find(struct js_stream *js, const struct account *account, struct text id)
 {
     LIST_FOREACH (n, &js->fasts) {
         struct fast *b = CONTAINER_OF(n, struct fast, node);
+        if (b->account != account) continue;
         if (text_equal((struct text){.at = b->id, .bytes = b->id_bytes}, id)) return b;
     }
     return NULL;
@@ -150,7 +152,12 @@ static struct fast *fast_find(struct js_stream *js, struct text id)
 /* A batch that came through a service import is answered in its publisher's account. */
 static struct account *reply_account(const struct message *m)
 {
-    return m->reply_account != NULL ? m->reply_account : m->account;
+    return m->fast != NULL ? m->fast->account : m->account;
+}
+
+static struct text reply_subject(const struct message *m)
+{
+    return m->fast != NULL ? m->fast->reply : m->reply;
 }
 
 static struct fast *
@@ -438,9 +445,9 @@ static int fast_open(struct js_stream *js,
     if (c->max_msg_size >= 0 && m->header.bytes + m->body.bytes > (uint64_t)c->max_msg_size)
         return JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM;
     if (!c->allow_batched) return JS_BATCH_PUBLISH_DISABLED;
-    if (!fast_parse(m->reply, p)) return JS_BATCH_PUBLISH_INVALID_PATTERN;
+    if (!fast_parse(reply_subject(m), p)) return JS_BATCH_PUBLISH_INVALID_PATTERN;
     if (p->id.bytes > FAST_ID_BYTES || p->id.bytes == 0) return JS_BATCH_PUBLISH_INVALID_BATCH_ID;
-    *out = fast_find(js, p->id);
+    *out = fast_find(js, reply_account(m), p->id);
     if (*out == NULL && (p->seq != 1 || p->step == FAST_PING))
         return JS_BATCH_PUBLISH_UNKNOWN_BATCH_ID;
     if (*out == NULL && js->fast_count >= FAST_PER_STREAM)
@@ -458,14 +465,16 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
     struct engine *e = js->engine;
     struct fast_place place = {0};
     struct fast *b = NULL;
+    struct text reply = reply_subject(m);
+    if (m->fast != NULL) m->fast->taken = true;
     int code = fast_open(js, m, h, &place, &b);
     if (code != 0) {
-        publish_error(js, reply_account(m), m->reply, code, "");
+        publish_error(js, reply_account(m), reply, code, "");
         return;
     }
     free(b->reply);
-    b->reply = check_alloc(m->reply.bytes + 1);
-    memcpy(b->reply, m->reply.at, m->reply.bytes);
+    b->reply = check_alloc(reply.bytes + 1);
+    memcpy(b->reply, reply.at, reply.bytes);
     wheel_start_in(e->wheel, &b->timer, FAST_TIMEOUT_NS);
     if (place.step == FAST_PING)
         fast_ping(b, place.seq);

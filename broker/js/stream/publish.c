@@ -373,7 +373,7 @@ static bool publish_take(struct js_stream *js, const struct message *m)
     char detail[PUBLISH_DETAIL_BYTES] = "";
     if (m->header.bytes != 0) publish_headers_parse(m->header, &h);
     bool only = trace_only(m->trace); /* a batch, too, stores nothing then */
-    if (!only && fast_reply(m->reply)) {
+    if (!only && (m->fast != NULL || fast_reply(m->reply))) {
         fast_deliver(js, m, &h);
         return true;
     }
