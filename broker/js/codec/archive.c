@@ -11,7 +11,8 @@
 #define STATE_NAME "state.json"
 #define CONSUMER_PREFIX "consumers/"
 #define ENTRY_HEAD_BYTES_MAX 50 /* Five varints. */
-#define JSON_BYTES_MAX MIB(32)
+#define JSON_BYTES_MAX                                                                             \
+    MIB(16) /* Enough for a consumer with over 100,000 unacknowledged messages. */
 #define CONSUMERS_BYTES_MAX MIB(256)
 
 /* ---- writing ---- */
@@ -88,7 +89,7 @@ static struct text text_from(struct reader *r, size_t bytes)
     return (struct text){.at = (const char *)reader_bytes(r, bytes), .bytes = bytes};
 }
 
-/* Errors: E_AGAIN if the entry is incomplete, E_MALFORMED. */
+/* Errors: E_AGAIN if the entry is incomplete, E_TOOBIG for too much JSON, E_MALFORMED. */
 static int take_entry(struct text *in, struct store_msg *out)
 {
     struct reader r = reader_of(in->at, in->bytes);
@@ -99,8 +100,9 @@ static int take_entry(struct text *in, struct store_msg *out)
     uint64_t header_bytes = reader_varint(&r);
     uint64_t body_bytes = reader_varint(&r);
     if (r.bad) return in->bytes < ENTRY_HEAD_BYTES_MAX ? E_AGAIN : E_MALFORMED;
+    if (out->seq == 0 && body_bytes > JSON_BYTES_MAX) return E_TOOBIG;
     if (name_bytes > LIMIT_SUBJECT_BYTES || header_bytes > LIMIT_HEADER_BYTES ||
-        body_bytes > (out->seq == 0 ? JSON_BYTES_MAX : LIMIT_PAYLOAD_BYTES))
+        (out->seq != 0 && body_bytes > LIMIT_PAYLOAD_BYTES))
         return E_MALFORMED;
     out->subject = text_from(&r, name_bytes);
     out->header = text_from(&r, header_bytes);
@@ -178,6 +180,10 @@ int archive_read(struct archive_reader *a, struct text *in, struct writer *recor
         if (a->ended) return refuse(a, "data follows the end of the archive");
         int rc = take_entry(in, &entry);
         if (rc == E_AGAIN) break;
+        if (rc == E_TOOBIG) {
+            return refuse(a, "the state of a consumer or of the stream is too large (over 16 MiB); "
+                             "make the backup without consumers");
+        }
         if (rc != 0) return refuse(a, "an entry of the archive is malformed or too large");
         rc = read_entry(a, &entry, records);
         if (rc != 0) return rc;

@@ -14,6 +14,11 @@
 
 #define GIVEN_UP_LISTED_MAX 10000 /* For nats-server, whose form has no runs. */
 #define KEY_BYTES 24
+/* A pending message takes over 40 bytes, and a redelivery count with a 5-digit key takes 10. */
+#define BYTES_PER_CONTAINER 40
+#define BYTES_PER_COMMA 10
+#define CONTAINERS_FREE 4096 /* These two leave room for the config and for short keys. */
+#define COMMAS_FREE 65536
 
 /* ---- writing ---- */
 
@@ -232,6 +237,23 @@ read_config(json_t *root, struct text name, struct consumer_config *out, struct 
     return rc;
 }
 
+/* The parser allocates memory for every value, so the values are counted before it runs. */
+static bool is_too_dense(struct text json)
+{
+    size_t containers = 0;
+    size_t commas = 0;
+    bool quoted = false;
+    for (size_t i = 0; i < json.bytes; i++) {
+        char c = json.at[i];
+        if (c == '"') quoted = !quoted;
+        if (quoted && c == '\\') i++;
+        if (!quoted && (c == '{' || c == '[')) containers++;
+        if (!quoted && c == ',') commas++;
+    }
+    return containers > json.bytes / BYTES_PER_CONTAINER + CONTAINERS_FREE ||
+           commas > json.bytes / BYTES_PER_COMMA + COMMAS_FREE;
+}
+
 int archive_consumer_read(struct text name,
                           const struct store_msg *entry,
                           struct writer *records,
@@ -242,8 +264,11 @@ int archive_consumer_read(struct text name,
     struct config_error config_error;
     char text[600];
     const char *why = NULL;
-    json_t *root = json_loadb(entry->body.at, entry->body.bytes, 0, NULL);
-    if (root == NULL) {
+    bool dense = is_too_dense(entry->body);
+    json_t *root = dense ? NULL : json_loadb(entry->body.at, entry->body.bytes, 0, NULL);
+    if (dense) {
+        why = "its JSON has more values than a consumer's state of that size can have";
+    } else if (root == NULL) {
         why = "malformed JSON";
     } else if (read_config(root, name, &r.consumer.config, &config_error) != 0) {
         why = js_errors_text(config_error.code, config_error.detail, text, sizeof text);
