@@ -1,4 +1,5 @@
 """disk_test - full disks: publishes are refused in the protocol's words, all else goes on, and it ends by itself."""
+import glob
 import os
 import time
 
@@ -83,6 +84,8 @@ def test_a_full_disk_of_one_node(env):
         for _ in range(2):
             full_and_free(node, disk.folder)
         node.stop()
+        for reserve in glob.glob(f"{node.store}/jetstream/log/reserve"):  # With it, the node would start.
+            os.unlink(reserve)
         disks.fill(disk.folder)
         before = node.log().count("the store's writes wait")
         node.start(wait=False)

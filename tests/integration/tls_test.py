@@ -237,7 +237,7 @@ def needs_reload(env):
 
 def test_all_of_many_that_come_at_once_get_in(env):
     node = start(env, "timeout: 20")
-    clients = [node.client(connect=False) for _ in range(200)]
+    clients = [node.client(connect=False, timeout=20) for _ in range(200)]
     context = node.ca.client()
     node.send_signal(signal.SIGSTOP)  # their first words wait together
     threads = [threading.Thread(target=c.start_tls, args=(context,)) for c in clients]

@@ -24,6 +24,11 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
             (struct group_member){.id = i + 1, .voter = true, .away = i != 0 && !peers[i - 1].up};
     return 3;
 }
+struct cluster_peer *cluster_peer(struct cluster *c, node_id id)
+{
+    (void)c, (void)id;
+    return NULL;
+}
 /* The test has no clients. The real function would link in the real group_members. */
 void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
 {
