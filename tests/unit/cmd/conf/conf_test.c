@@ -500,7 +500,10 @@ static void each_key_is_found_by_its_own_row(void **state)
             for (const char *in = conf_keys[i].section; in != NULL; in = strchr(in, '|')) {
                 char section[64];
                 in += *in == '|';
-                snprintf(section, sizeof section, "%.*s", (int)strcspn(in, "|"), in);
+                size_t section_bytes = strcspn(in, "|");
+                assert_true(section_bytes < sizeof section);
+                memcpy(section, in, section_bytes);
+                section[section_bytes] = 0;
                 if (conf_keys_find(section, name) != &conf_keys[i]) fail_msg("%s", name);
             }
             if (at[bytes] == 0) break;
