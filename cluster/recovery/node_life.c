@@ -298,10 +298,14 @@ static void cleanup_run(struct env_job *job)
     quarantine_space_free(q, aside); /* The next steps need a little space. */
     if (c->state_in_use) {
         c->state_must_go = room_to_start(l);
-    } else if (quarantine_set_aside(q, "data") == 0) {
-        quarantine_space_free(q, c->bytes);
-        c->state_must_go = true;
+        return;
     }
+    /* The mark comes first: without it, the next start would take the missing state for a store
+     * that does not fit its log, and give up the log, too. */
+    if (quarantine_write_mark(q, QUARANTINE_DIFFERS ": deleted to fit a checkpoint\n") != 0) return;
+    if (quarantine_set_aside(q, "data") != 0) return;
+    quarantine_space_free(q, c->bytes);
+    c->state_must_go = true;
 }
 
 static void cleanup_done(struct env_job *job)
@@ -311,7 +315,7 @@ static void cleanup_done(struct env_job *job)
     c->busy = false;
     if (!c->state_must_go) return;
     if (!c->state_in_use) {
-        quarantine_mark(&l->quarantine, QUARANTINE_DIFFERS ": deleted to fit a checkpoint\n");
+        l->quarantine.damage = DAMAGE_DIFFERS;
         return;
     }
     LOG_CODE(WRN, LOG_DISK_FULL,

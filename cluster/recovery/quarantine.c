@@ -131,15 +131,21 @@ int quarantine_load(struct quarantine *q)
     return read_mark(q, EMPTIED, text, &q->emptied);
 }
 
-void quarantine_mark(struct quarantine *q, const char *why)
+int quarantine_write_mark(const struct quarantine *q, const char *why)
 {
     int rc = write_mark(q->env, q->dir, DAMAGED, why);
-    q->damage = damage_of(why);
-    if (rc == 0) return;
+    if (rc == 0) return 0;
     LOG_CODE(ERR, LOG_FILE_FAILED,
              "Cannot write %s/" DAMAGED
              ": %s. The next start will meet the corruption again; check the volume",
              q->dir, err_text(rc));
+    return rc;
+}
+
+void quarantine_mark(struct quarantine *q, const char *why)
+{
+    (void)quarantine_write_mark(q, why);
+    q->damage = damage_of(why);
 }
 
 int quarantine_mark_removed(struct quarantine *q, enum quarantine_removal how)

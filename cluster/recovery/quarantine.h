@@ -79,6 +79,8 @@ void quarantine_refuse(const struct quarantine *q);
 bool quarantine_marked(const struct quarantine *q);
 /* Writes the mark `damaged`. A failure is logged. */
 void quarantine_mark(struct quarantine *q, const char *why);
+/* The same, but leaves q->damage as it is. Thread: any. */
+int quarantine_write_mark(const struct quarantine *q, const char *why);
 NODISCARD int quarantine_mark_removed(struct quarantine *q, enum quarantine_removal how);
 /* Deletes the marks `damaged` and `removed`. */
 void quarantine_unmark(struct quarantine *q);

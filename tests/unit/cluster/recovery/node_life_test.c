@@ -73,6 +73,16 @@ static void no_restart(void *ctx)
     fail();
 }
 
+static const struct env_ops *real_ops;
+static struct quarantine at_rename;
+
+/* Reads the marks that a start would find if the process were killed at this rename. */
+static int rename_and_read_marks(struct env *env, const char *from, const char *to)
+{
+    int rc = quarantine_load(&at_rename);
+    return rc == 0 ? real_ops->rename(env, from, to) : rc;
+}
+
 /* An empty one in its place (salvage leaves one) would not fit the log, and cost the node that. */
 static void state_that_made_way_for_a_copy_is_never_tried_again(void **state)
 {
@@ -90,7 +100,16 @@ static void state_that_made_way_for_a_copy_is_never_tried_again(void **state)
     make_room(w, &life, GIB(1)); /* it wouldn't be enough */
     assert_int_not_equal(quarantine_space_of(&life.quarantine, "data"), 0);
     assert_false(life.quarantine.damage == DAMAGE_DIFFERS);
+    at_rename = life.quarantine;
+    real_ops = w->env->ops;
+    static struct env_ops watched;
+    watched = *real_ops;
+    watched.rename = rename_and_read_marks;
+    w->env->ops = &watched;
     make_room(w, &life, 1);
+    w->env->ops = real_ops;
+    assert_int_equal(at_rename.damage, DAMAGE_DIFFERS);
+    assert_int_equal(life.quarantine.damage, DAMAGE_DIFFERS);
     assert_int_equal(quarantine_space_of(&life.quarantine, "data"), 0);
     assert_int_equal(quarantine_load(&life.quarantine), 0);
     assert_true(life.quarantine.damage == DAMAGE_DIFFERS);
