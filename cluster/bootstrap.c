@@ -28,6 +28,8 @@
  * of his cluster. An empty node judges by the configuration of whom it joined: the first with data
  * that it met, or the next one, once all disks of that cluster were replaced. Each view is judged
  * anew. */
+#include "cluster/bootstrap.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -245,6 +247,13 @@ static struct heard *heard_of(struct bootstrap *b, node_id id)
         if (b->heard[i].id == id) return &b->heard[i];
     }
     return NULL;
+}
+
+bool bootstrap_peer_may_have_data(struct cluster *c, const struct cluster_peer *p)
+{
+    if (!p->up || p->bystander) return false;
+    const struct heard *h = p->judged ? heard_of(c->bootstrap, p->id) : NULL;
+    return h == NULL || (h->how == VIEW_MEMBER && !p->apart);
 }
 
 static void agree(struct bootstrap *b, const struct view *v)

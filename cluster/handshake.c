@@ -179,5 +179,8 @@ struct handshake_verdict handshake_judge(const struct hello *self,
     if (h->epoch != 0 && self->epoch != 0 && h->epoch != self->epoch)
         return (struct handshake_verdict){.refuse = REASON_EPOCH, .left = h->epoch > self->epoch};
     if (known->id == 0) return (struct handshake_verdict){0};
-    return judge_known(known, h);
+    struct handshake_verdict verdict = judge_known(known, h);
+    /* The refused node gives up its store. A bystander has no data, so that may be the only copy. */
+    if (verdict.refuse == REASON_OUTDATED && self->bystander) verdict.refuse = REASON_NONE;
+    return verdict;
 }

@@ -67,6 +67,7 @@ struct group {
     bool restarting; /* the core stands still until the log is idle (CONF) */
     bool adopting;   /* it stands still for good: a checkpoint takes the place of log and state */
     bool closing;
+    bool superseded;   /* See sole_voter.h. */
     struct raft *raft; /* NULL before group_start, and while restarting */
     struct io io;
     struct handles handles;

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "raft/core.h"
+#include "raft/sole_voter.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
@@ -161,7 +162,8 @@ static int receive_append(struct group *g, struct peer *p, struct slice message)
                          .entries = entries,
                          .count = head.count};
     rc = changes_check(&a);
-    if (rc == 0) append_deliver(g, p, &a);
+    if (rc == 0) sole_voter_note_leader(g, a.term);
+    if (rc == 0 && !sole_voter_superseded(g)) append_deliver(g, p, &a);
     for (uint32_t k = 0; k < head.count; k++) {
         slice_release(&entries[k].payload);
     }
@@ -276,6 +278,7 @@ void receive_message(struct group *g,
                      struct slice message)
 {
     (void)lane;
+    if (sole_voter_superseded(g)) return;
     struct slice owned = own(message);
     int type = rpc_type(owned);
     int rc = type;

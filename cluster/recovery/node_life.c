@@ -8,6 +8,7 @@
 #include "cluster/recovery/node_catchup.h"
 #include "cluster/recovery/quarantine_space.h"
 #include "raft/raft_codes.h"
+#include "raft/sole_voter.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
@@ -351,8 +352,30 @@ static bool at_work(const struct node_life *l, const struct group *g)
     return group_leader(g) != 0 && env_mono(l->env).ns - l->opened.ns >= AT_WORK_NS;
 }
 
+/* A sole voter is always at work and knows of no copies, but its peers have just proved otherwise. */
+static void give_up_leading_alone(struct node_life *l)
+{
+    LOG_CODE(ERR, LOG_ROLLED_BACK,
+             "The store in %s was restored from a time when this node was the only voter, and its "
+             "cluster has moved on. The node quarantines the store and joins as a new member; "
+             "anything that it acknowledged since the restore is only in the quarantined store",
+             l->quarantine.dir);
+    int rc = quarantine_give_up(&l->quarantine);
+    if (rc != 0)
+        FATAL(EXIT_DISK,
+              "Cannot quarantine the store in %s: %s. Check the volume, then start the node again",
+              l->quarantine.dir, err_text(rc));
+    if (l->restart == NULL)
+        FATAL(EXIT_FENCED, "The store in %s is outdated. Start the node again", l->quarantine.dir);
+    l->restart(l->ctx);
+}
+
 void node_life_left(struct node_life *l, struct group *g, node_id peer)
 {
+    if (peer == 0 && sole_voter_is_self(g)) {
+        give_up_leading_alone(l);
+        return;
+    }
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = group_members(g, members, ARRAY_COUNT(members));
     bool known = peer == 0;
@@ -496,6 +519,10 @@ static void check_boots(struct node_life *l, const struct group *g, node_id self
 void node_life_check(struct node_life *l, struct group *g, node_id self, log_index flushed)
 {
     if (l->phase == PHASE_AWAITING_PEER) return;
+    if (sole_voter_superseded(g)) {
+        give_up_leading_alone(l);
+        return;
+    }
     if (group_removed(g) != 0) {
         /* Not at the first check: the client that removed this node may still await its answer. */
         if (++l->removed_checks < 2 && group_leader_seen(g)) return;

@@ -82,7 +82,7 @@ void node_life_unfit(struct node_life *l, struct group *g, const char *reason);
 void node_life_give_up(struct node_life *l, struct group *g);
 /* Quarantines the store and restarts, because `peer` was salvaged without this node
  * (raft/salvage.h) or, if peer is 0, because peers know of later starts of this store. A cluster
- * that has been working for a while refuses instead. */
+ * that has been working for a while refuses instead; a sole voter never does. */
 void node_life_left(struct node_life *l, struct group *g, node_id peer);
 /* Frees `bytes` for a checkpoint in the background: deletes quarantined stores, then the state that
  * the checkpoint replaces. Deletes nothing unless that is enough. The log always stays. */

@@ -35,8 +35,16 @@ void node_listen_now(struct node_listen *l)
 {
     if (l->open && !l->waits) return;
     waits_no_more(l);
+    l->due = l->held;
+    if (l->held) return;
     broker_behind(l->broker, false);
     open_port(l);
+}
+
+void node_listen_hold(struct node_listen *l, bool held)
+{
+    l->held = held;
+    if (!held && l->due) node_listen_now(l);
 }
 
 static void current(struct read_index *r)

@@ -19,6 +19,7 @@ struct node_listen {
     struct env_timer look;
     struct mono since, led; /* led: a leader was known last */
     bool waits, open;
+    bool held, due; /* due: node_listen_now was called while the port was held. */
     bool others; /* a cluster is there; set by whoever hears it first */
 };
 
@@ -29,5 +30,7 @@ struct node_listen {
 void node_listen_start(struct node_listen *l, bool clustered);
 /* Once, and never for a lame duck; a port that can't be had ends the process. */
 void node_listen_now(struct node_listen *l);
+/* While held, node_listen_now is put off until the release. */
+void node_listen_hold(struct node_listen *l, bool held);
 /* Before the group is closed, and for good. */
 void node_listen_stop(struct node_listen *l);

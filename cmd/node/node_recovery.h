@@ -1,9 +1,13 @@
-/* node_recovery.h - the two checks that hold a starting node back until its store can be trusted.
+/* node_recovery.h - the checks that hold a starting node back until its store can be trusted.
  *
  * Start count: a node numbers its batches per start, and apply skips repeats. A restored volume
  * makes it reuse a start count, so its batches would be skipped, or answered with the results of
  * older ones. The node therefore proposes nothing until it has caught up and seen that its count is
  * new.
+ *
+ * Sole voter: a volume from before the cluster grew elects itself (raft/sole_voter.h). A sole voter
+ * with routes therefore admits no clients until the routes have answered, and every peer with data
+ * follows it. Both waits are bounded, because the other nodes may not exist yet.
  *
  * Block repair: in PHASE_REPAIRING the node applies nothing until it has scanned its blocks and
  * repaired the bad ones. Applying would delete messages that its peers still need for their own
@@ -17,10 +21,12 @@ struct node;
 struct node_recovery {
     bool count_unchecked;
     struct read_index caught_up;
+    struct env_timer peers_timer;
+    unsigned peers_looks;        /* 0 once clients no longer wait for the peers. */
     unsigned seconds_after_scan; /* Time for which repairs have been waited for. */
 };
 
-/* Starts both checks where they are needed, and the scrub. Call it before the group starts. */
+/* Starts the checks where they are needed, and the scrub. Call it before the group starts. */
 void node_recovery_start(struct node *n);
 /* Finishes the check of the start count. Call it when this node leads: it has applied everything.
  */

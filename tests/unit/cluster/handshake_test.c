@@ -66,6 +66,15 @@ static void peers_are_judged(void **state)
     }
 }
 
+static void a_bystander_admits_a_restored_node(void **state)
+{
+    (void)state;
+    struct hello self = greeting("n1", 1, 10, 5), h = greeting("n2", 2, 10, 1);
+    const struct handshake_known known = {2, 10, 2, false, HOUR_NS};
+    self.bystander = true;
+    assert_int_equal(handshake_judge(&self, &known, &h).refuse, REASON_NONE);
+}
+
 static void secrets_and_cluster_names_must_be_equal(void **state)
 {
     (void)state;
@@ -207,6 +216,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(peers_are_judged),
+        cmocka_unit_test(a_bystander_admits_a_restored_node),
         cmocka_unit_test(secrets_and_cluster_names_must_be_equal),
         cmocka_unit_test(data_of_two_epochs_is_kept_apart),
         cmocka_unit_test(greetings_come_back_and_cuts_do_not),
