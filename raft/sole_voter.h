@@ -1,9 +1,10 @@
 /* sole_voter.h - detects that a node which leads alone is an old copy of a cluster member.
  *
  * A volume that was saved before its cluster grew names one voter, which elects itself. No other
- * node can be elected without the vote of a sole voter. An AppendEntries of the same or a later term
- * therefore proves that the cluster has a configuration which this store has forgotten. The log may
- * by then hold other entries under the cluster's terms, so it cannot be repaired. Thread: loop. */
+ * node can be elected without the vote of a sole voter. An AppendEntries of the same or a later
+ * term therefore proves that the cluster has a configuration which this store has forgotten. The
+ * log may by then hold other entries under the cluster's terms, so it cannot be repaired. Thread:
+ * loop. */
 #pragma once
 
 #include "raft/group.h"

@@ -352,7 +352,8 @@ static bool at_work(const struct node_life *l, const struct group *g)
     return group_leader(g) != 0 && env_mono(l->env).ns - l->opened.ns >= AT_WORK_NS;
 }
 
-/* A sole voter is always at work and knows of no copies, but its peers have just proved otherwise. */
+/* A sole voter is always at work and knows of no copies, but its peers have just proved otherwise.
+ */
 static void give_up_leading_alone(struct node_life *l)
 {
     LOG_CODE(ERR, LOG_ROLLED_BACK,

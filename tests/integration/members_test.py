@@ -238,6 +238,7 @@ def test_two_that_ran_alone_are_no_cluster_and_say_so(env):
     for node, other in zip(nodes, ("n2", "n1")):
         eventually(lambda n=node, o=other: f"{o} is connected, but no member here" in n.log(), 40, "what is wrong")
     for i, other in enumerate(("n2", "n1")):
+        nodes[i].wait_ready()
         status, text = ready(i)
         assert status == 503 and f"this server and {other} are no cluster" in text, (status, text)
     # The remedy that the line names.
