@@ -234,8 +234,8 @@ void node_catchup_log_durable(struct node_catchup *c, log_index index)
 
 bool node_catchup_knows(const char *name)
 {
-    static const char *const names[] = {"catchup",   "checkpoint", "checkpoint.tmp", "adopt",
-                                        "adopt.new", "backup",     "backup.tmp"};
+    static const char *const names[] = {"catchup", "checkpoint", "checkpoint.tmp", "adopt",
+                                        "adopt.new"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (strcmp(name, names[i]) == 0) return true;
     }

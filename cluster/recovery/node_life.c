@@ -52,7 +52,7 @@ static bool may_refill(const struct node_life *l)
 const char *node_life_dir(const struct node_life *l, char out[QUARANTINE_PATH_BYTES])
 {
     snprintf(out, QUARANTINE_PATH_BYTES, "%s%s", l->quarantine.dir,
-             l->phase == PHASE_AWAITING_PEER ? "/" QUARANTINE_STANDIN : "");
+             l->phase == PHASE_AWAITING_PEER ? "/" QUARANTINE_REFILL : "");
     return l->phase == PHASE_AWAITING_CHECKPOINT ? QUARANTINE_REFILL : "data";
 }
 
@@ -155,7 +155,6 @@ static int follow_mark(struct node_life *l)
 static int open_once(struct node_life *l, const struct node_life_store *o, bool *state_failed)
 {
     quarantine_space_delete(&l->quarantine, QUARANTINE_REFILL);
-    quarantine_space_delete(&l->quarantine, QUARANTINE_STANDIN);
     *state_failed = false;
     return o->open(o->ctx, state_failed);
 }

@@ -45,14 +45,8 @@ void quarantine_init(struct quarantine *q, struct env *env, const char *store_di
 
 bool quarantine_knows(const char *name)
 {
-    static const char *const names[] = {DAMAGED,
-                                        EMPTIED,
-                                        REMOVED,
-                                        FAILING,
-                                        RESTORING,
-                                        QUARANTINE_REFILL,
-                                        QUARANTINE_STANDIN,
-                                        QUARANTINE_BACKUP};
+    static const char *const names[] = {DAMAGED, EMPTIED,   REMOVED,
+                                        FAILING, RESTORING, QUARANTINE_REFILL};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (strcmp(name, names[i]) == 0) return true;
     }
@@ -403,7 +397,7 @@ int quarantine_restore_finish(struct quarantine *q)
     return rc == E_NOTFOUND ? 0 : rc;
 }
 
-/* The empty store is renamed into the stand-in's folder, which is deleted before each opening. If
+/* The empty store is renamed into the folder `refill`, which is deleted before each opening. If
  * it were deleted in place, a crash could leave half a log, which would count as corrupt. */
 int quarantine_restore(struct quarantine *q, const char *name)
 {
@@ -412,7 +406,7 @@ int quarantine_restore(struct quarantine *q, const char *name)
     char trash[QUARANTINE_PATH_BYTES];
     char from[QUARANTINE_PATH_BYTES];
     char to[QUARANTINE_PATH_BYTES];
-    quarantine_path(q->dir, QUARANTINE_STANDIN, trash);
+    quarantine_path(q->dir, QUARANTINE_REFILL, trash);
     quarantine_path(q->dir, name, from);
     quarantine_path(q->dir, RESTORING, to);
     LOG_CODE(WRN, LOG_QUARANTINE,

@@ -6,11 +6,14 @@
  *     emptied           mark: the store was quarantined, and with it this node's votes. The node
  *                       may be added to a cluster, but never form one
  *     removed           mark: the cluster has removed this node; its text says how
- *     refill/           an empty state, while a checkpoint is fetched
- *     standin/          an empty store, while the real one is corrupt and no peer has data
+ *     refill/           an empty state, while a checkpoint is fetched; or an empty store, while the
+ *                       real one is corrupt and no peer has data
  *     restoring/        a quarantined store that is being put back
  *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
  * version moved it there, which did so after mere I/O errors, too
+ *
+ * Version 0.1.0 refuses a folder with names that it does not know, but ignores them in log/. New
+ * files therefore go there.
  *
  * Everything stays in the one folder, which may be a mount point. Only quarantine_space.h deletes
  * quarantined data. The calls block. Thread: the loop; quarantine_mark: any. */
@@ -23,9 +26,7 @@
 
 #define QUARANTINE_DIR_BYTES 1024
 #define QUARANTINE_PATH_BYTES (QUARANTINE_DIR_BYTES + 600)
-#define QUARANTINE_BACKUP "last-backup" /* Written by monitoring; never quarantined. */
 #define QUARANTINE_REFILL "refill"
-#define QUARANTINE_STANDIN "standin"
 
 /* How the text of the mark `damaged` may begin. Any other text names corruption that was found. */
 #define QUARANTINE_DIFFERS "differs"

@@ -5,6 +5,7 @@
 #include "store/base/logger.h"
 
 #define FREE_SHARE 4
+#define STORE_DEPTH 3 /* The deepest files of a store are in log/backup. */
 
 static uint64_t file_bytes(struct env *env, const char *path)
 {
@@ -16,38 +17,27 @@ static uint64_t file_bytes(struct env *env, const char *path)
     return rc == 0 ? bytes : 0;
 }
 
-/* Returns the size of a file, or of a folder of files. */
-static uint64_t walk_entry(struct env *env, const char *path, bool deletes)
+/* Returns the size of a file, or of a folder down to `depth` levels. */
+/* NOLINTNEXTLINE(misc-no-recursion): `depth` bounds it. */
+static uint64_t walk_entry(struct env *env, const char *path, unsigned depth, bool deletes)
 {
-    struct names files = {0};
-    char file[QUARANTINE_PATH_BYTES];
-    uint64_t bytes = 0;
-    if (env->ops->dir_list(env, path, names_add, &files) != 0) bytes = file_bytes(env, path);
-    for (size_t i = 0; i < files.count; i++) {
-        if (!quarantine_path(path, files.at[i], file)) continue;
-        bytes += file_bytes(env, file);
-        if (deletes) (void)env->ops->unlink(env, file);
+    struct names entries = {0};
+    char entry[QUARANTINE_PATH_BYTES];
+    bool folder = depth > 0 && env->ops->dir_list(env, path, names_add, &entries) == 0;
+    uint64_t bytes = folder ? 0 : file_bytes(env, path);
+    for (size_t i = 0; i < entries.count; i++) {
+        if (!quarantine_path(path, entries.at[i], entry)) continue;
+        bytes += walk_entry(env, entry, depth - 1, deletes);
     }
-    names_free(&files);
+    names_free(&entries);
     if (deletes) (void)env->ops->unlink(env, path);
     return bytes;
 }
 
-/* A store is two folders deep. */
 static uint64_t walk(const struct quarantine *q, const char *name, bool deletes)
 {
-    struct names entries = {0};
     char dir[QUARANTINE_PATH_BYTES];
-    char path[QUARANTINE_PATH_BYTES];
-    uint64_t bytes = 0;
-    if (!quarantine_path(q->dir, name, dir)) return 0;
-    (void)q->env->ops->dir_list(q->env, dir, names_add, &entries);
-    for (size_t i = 0; i < entries.count; i++) {
-        if (quarantine_path(dir, entries.at[i], path)) bytes += walk_entry(q->env, path, deletes);
-    }
-    names_free(&entries);
-    if (deletes) (void)q->env->ops->unlink(q->env, dir);
-    return bytes;
+    return quarantine_path(q->dir, name, dir) ? walk_entry(q->env, dir, STORE_DEPTH, deletes) : 0;
 }
 
 uint64_t quarantine_space_of(const struct quarantine *q, const char *name)

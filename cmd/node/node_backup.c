@@ -304,7 +304,7 @@ struct node_backup *node_backup_new(struct node *n)
     struct node_backup *b = check_alloc(sizeof *b);
     b->node = n;
     b->env = n->o.env;
-    (void)snprintf(b->dir, sizeof b->dir, "%s/backup", n->life.quarantine.dir);
+    (void)snprintf(b->dir, sizeof b->dir, "%s/log/backup", n->life.quarantine.dir);
     remove_files(b);
     env_timer_init(b->env, &b->watch, watch_client);
     env_timer_init(b->env, &b->retry, request_flush);

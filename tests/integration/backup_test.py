@@ -114,7 +114,7 @@ def test_a_later_backup_fetches_only_the_change_and_old_ones_are_kept_on_request
     assert {file.name for file in (folder / "files").iterdir()} == listed
     assert "1010 messages" in tool(env, "backup", "verify", "--dir", str(folder))
     assert last.stat().st_mode & 0o077 == 0
-    servers.eventually(lambda: not (Path(old.store) / "jetstream" / "backup").exists(), what="the checkpoint's end")
+    servers.eventually(lambda: not (Path(old.store) / "jetstream" / "log" / "backup").exists(), what="the cleanup")
 
 
 def test_a_damaged_backup_is_refused_before_anything_is_written(env, folder):
@@ -181,7 +181,7 @@ def test_the_node_serves_one_backup_checks_requests_and_cleans_up_after_a_crash(
         reply = first.request("$SYS.REQ.BACKUP.READ", checkpoint_id + struct.pack("<IQI", *numbers))
         assert reply.data == b"-malformed request"
     assert b"deleted" in first.request("$SYS.REQ.BACKUP.READ", b"short").data
-    checkpoint = Path(node.store) / "jetstream" / "backup"
+    checkpoint = Path(node.store) / "jetstream" / "log" / "backup"
     node.kill()
     assert checkpoint.exists()
     node.start()

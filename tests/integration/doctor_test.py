@@ -109,7 +109,7 @@ def test_consumers_streams_certificate_and_backup(env):
     text = doctor(env.binary, node.url).stdout
     assert "stuck?[2J" in text and "Cause:" in text and "Action: Set a limit" in text
 
-    pathlib.Path(node.store, "jetstream", "last-backup").write_text(f"{int(time.time()) + 7 * DAY_S}\n")
+    pathlib.Path(node.store, "jetstream", "log", "last-backup").write_text(f"{int(time.time()) + 7 * DAY_S}\n")
     node.wait_for(lambda found: "no_recent_backup" not in found, "the backup")
     assert DAY_S <= node.metric("nats_gannet_backup_age_seconds") < 2 * DAY_S
 
@@ -128,10 +128,10 @@ def test_no_backup_is_asked_for_without_a_system_user(env, monkeypatch):
 
 def test_the_time_of_a_backup_reaches_all_nodes_and_survives_a_restart(env):
     first, second = monitoring.start(monitoring.cluster(env, size=2))
-    pathlib.Path(first.store, "jetstream", "last-backup").write_text(f"{int(time.time()) - 9 * DAY_S}\n")
+    pathlib.Path(first.store, "jetstream", "log", "last-backup").write_text(f"{int(time.time()) - 9 * DAY_S}\n")
     monitoring.stream(first.client(), "S")
     expect(env, second, "no_recent_backup", "The last backup is 9 days old")
-    saved = pathlib.Path(second.store, "jetstream", "last-backup")
+    saved = pathlib.Path(second.store, "jetstream", "log", "last-backup")
     servers.eventually(lambda: saved.exists() and saved.read_text(), 20, "the file")
     first.kill()
     second.kill()

@@ -1,4 +1,4 @@
-/* vitals.c - see vitals.h. The file last-backup holds a Unix time in decimal digits. */
+/* vitals.c - see vitals.h. The file log/last-backup holds a Unix time in decimal digits. */
 #include "broker/monitor/status/vitals.h"
 
 #include <inttypes.h>
@@ -58,7 +58,7 @@ struct vitals {
 static int open_backup_file(const struct quarantine *store, int flags, struct env_file **out)
 {
     char path[PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%s/" QUARANTINE_BACKUP, store->dir);
+    (void)snprintf(path, sizeof path, "%s/log/last-backup", store->dir);
     return store->env->ops->file_open(store->env, path, flags, out);
 }
 
@@ -79,12 +79,14 @@ static int save_backup_time(const struct quarantine *store, uint64_t time_s)
     const struct env_ops *ops = store->env->ops;
     struct env_file *file = NULL;
     char line[24];
+    char dir[PATH_BYTES];
+    (void)snprintf(dir, sizeof dir, "%s/log", store->dir);
     int bytes = snprintf(line, sizeof line, "%" PRIu64 "\n", time_s);
     int rc = open_backup_file(store, ENV_READ | ENV_WRITE | ENV_CREATE, &file);
     if (rc == 0) rc = ops->file_write(file, 0, line, (size_t)bytes);
     if (rc == 0) rc = ops->file_sync(file);
     ops->file_close(file);
-    return rc == 0 ? ops->dir_sync(store->env, store->dir) : rc;
+    return rc == 0 ? ops->dir_sync(store->env, dir) : rc;
 }
 
 void vitals_read_directory(const struct quarantine *store, uint64_t *figures)
