@@ -1,6 +1,7 @@
 /* archive_fuzz.c - any bytes as an S2 block, and as the entries of a stream archive. An archive
- * must yield whole records only. Words: broker/js/codec/archive.c
- * broker/js/codec/archive_consumer.c */
+ * must yield whole records only.
+ *
+ * Words: broker/js/codec/archive.c broker/js/codec/archive_consumer.c */
 #include "broker/js/codec/archive.h"
 #include "broker/js/codec/s2_block.h"
 #include "store/state/backup.h"

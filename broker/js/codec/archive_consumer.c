@@ -174,10 +174,11 @@ static void read_given_up_runs(struct reading *r, const char *base64)
 {
     struct arena arena = {0};
     struct text runs = {0};
-    if (!json_in_base64(&arena, text_of(base64), &runs)) r->bad = true;
-    struct reader in = reader_of(runs.at, runs.bytes);
-    if (r->bad || given_up_load(&r->consumer.given_up, &in, r->consumer.delivered.sseq) != 0)
-        r->bad = true;
+    if (!json_in_base64(&arena, text_of(base64), &runs) || runs.bytes == 0) r->bad = true;
+    if (!r->bad) {
+        struct reader in = reader_of(runs.at, runs.bytes);
+        r->bad = given_up_load(&r->consumer.given_up, &in, r->consumer.delivered.sseq) != 0;
+    }
     arena_free(&arena);
 }
 
