@@ -64,6 +64,8 @@ add_executable(gannet_next ${CMAKE_SOURCE_DIR}/cmd/main.c ${CMAKE_SOURCE_DIR}/te
 target_link_libraries(gannet_next room_cmd)
 add_executable(log_spoil ${CMAKE_SOURCE_DIR}/tests/integration/log_spoil.c)
 target_link_libraries(log_spoil room_raft)
+add_executable(store_bench EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/tests/bench/store_bench.c)
+target_link_libraries(store_bench room_store)
 # For editors and linters. tests/lib/pods.py compiles its own, without sanitizers, to preload into any build.
 add_library(inject MODULE EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/tests/chaos/inject.c)
 
