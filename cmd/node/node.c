@@ -102,6 +102,9 @@ static int sm_apply(void *ctx, log_index index, log_term term, struct slice payl
         return E_AGAIN;
     }
     if (store_reading(n->store)) return E_AGAIN;
+    /* Until the node has clients, it reads on the loop. Waiting for a reader thread once for each
+     * small entry would slow down the replay. */
+    state_wait_for_disk(n->state, n->listen.open);
     if (!state_apply_some(n->state, at, payload, n->apply_until)) {
         env_timer_start(&n->apply_resume, 0);
         return E_BUSY;
@@ -307,11 +310,7 @@ static int open_state(struct node *n, const char *data_dir)
     struct store_at at;
     rc = store_open(&so, &n->store, &at);
     if (rc != 0) return rc;
-    struct state_options o = {.env = n->o.env,
-                              .store = n->store,
-                              .at = at,
-                              .watcher = &n->watcher,
-                              .waits_for_disk = true};
+    struct state_options o = {.env = n->o.env, .store = n->store, .at = at, .watcher = &n->watcher};
     rc = state_open(&o, &n->state);
     n->flush.store = n->store;
     n->flush.state = n->state;

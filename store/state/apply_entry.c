@@ -141,6 +141,11 @@ bool state_paused(const struct state *s)
     return s->entry.index != 0;
 }
 
+void state_wait_for_disk(struct state *s, bool on)
+{
+    s->waits_for_disk = on;
+}
+
 uint64_t state_work(const struct state *s)
 {
     struct store_work w = store_work(s->store);

@@ -26,7 +26,6 @@ int state_open(const struct state_options *o, struct state **out)
     s->store = o->store;
     s->watcher = o->watcher;
     s->at = o->at;
-    s->waits_for_disk = o->waits_for_disk;
     s->allowance_full = o->allowance;
     s->next_account = s->next_stream = s->next_consumer = s->level = 1;
     s->limits = (struct server_limits){-1, -1};

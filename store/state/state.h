@@ -107,7 +107,6 @@ struct state_options {
     struct store *store;
     struct store_at at;
     const struct state_watcher *watcher;
-    bool waits_for_disk; /* state_apply_some pauses for reads; state_apply must not be used then. */
     int64_t allowance; /* For tests: another allowance (bulk.h), the same on all replicas. */
 };
 /* Loads all streams and consumers from the store's rows. E_CORRUPT with a log line. */
@@ -121,6 +120,8 @@ void state_apply(struct state *s, log_index index, log_term term, struct slice p
  * payload and calls again with the same entry. A paused state can be read, but not flushed. */
 NODISCARD bool state_apply_some(struct state *s, struct store_at at, struct slice payload, uint64_t until);
 bool state_paused(const struct state *s);
+/* While on, state_apply_some also pauses for reads, and state_apply must not be used. */
+void state_wait_for_disk(struct state *s, bool on);
 /* Returns a growing count of what this replica has touched: commands, consumers, rows and blocks. */
 uint64_t state_work(const struct state *s);
 /* An entry without commands (barrier, configuration): only the applied index moves. */
