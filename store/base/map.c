@@ -1,6 +1,8 @@
-/* map.c - see map.h. Linear probing, at most 3/4 full; a take closes the gap behind it by moving
- * back what may move, so that there are no tombstones. A u64 key is mixed by a bijection, hence two
- * keys never share a hash and the hash alone decides. */
+/* map.c - see map.h. Linear probing, at most 3/4 full. A removal moves later keys back into its gap,
+ * so there are no tombstones. A u64 key is mixed by a bijection, so the hash alone identifies it.
+ *
+ * A large map is resized in steps: the old table stays, and each put or take moves a few of its
+ * slots to the new one. A step ends at a free slot, which keeps the rest of the old table valid. */
 #include "store/base/map.h"
 
 #include <stdlib.h>
@@ -10,7 +12,14 @@
 
 #include "store/base/check.h"
 
-#define SLOTS_MIN 4 /* most maps of a large trie hold one child */
+#define SLOTS_MIN 4        /* most maps of a large trie hold one child */
+#define SLOTS_AT_ONCE 1024 /* A table up to this size is moved in one step, and never shrinks. */
+#define SLOTS_PER_STEP 16  /* Enough to empty the old table before the new one fills up. */
+
+struct map_old {
+    struct map_table table;
+    size_t moved; /* The slots below are free. */
+};
 
 void map_init(struct map *m, uint64_t seed, struct text (*key)(const void *value))
 {
@@ -19,9 +28,10 @@ void map_init(struct map *m, uint64_t seed, struct text (*key)(const void *value
 
 void map_free(struct map *m)
 {
-    free(m->slots);
-    m->slots = NULL;
-    m->count = m->mask = 0;
+    if (m->old != NULL) free(m->old->table.slots);
+    free(m->old);
+    free(m->table.slots);
+    map_init(m, m->seed, m->key);
 }
 
 uint64_t map_hash(uint64_t seed, struct text key)
@@ -38,61 +48,114 @@ static uint64_t mix(uint64_t seed, uint64_t x)
     return x ^ (x >> 31);
 }
 
-/* The slot that holds the key, or NULL. key == NULL: u64, the hash decides. */
-static struct map_slot *find(const struct map *m, uint64_t hash, const struct text *key)
+/* Returns the slot that holds the key, or NULL. Without a key the hash decides. */
+static inline struct map_slot *
+table_find(const struct map *m, const struct map_table *t, uint64_t hash, const struct text *key)
 {
-    if (m->count == 0) return NULL;
-    for (size_t at = hash & m->mask;; at = (at + 1) & m->mask) {
-        struct map_slot *slot = &m->slots[at];
+    for (size_t at = hash & t->mask;; at = (at + 1) & t->mask) {
+        struct map_slot *slot = &t->slots[at];
         if (slot->value == NULL) return NULL;
         if (slot->hash != hash) continue;
         if (key == NULL || text_equal(m->key(slot->value), *key)) return slot;
     }
 }
 
-static void place(struct map *m, uint64_t hash, void *value)
+static void table_put(struct map_table *t, struct map_slot slot)
 {
-    size_t at = hash & m->mask;
-    while (m->slots[at].value != NULL)
-        at = (at + 1) & m->mask;
-    m->slots[at] = (struct map_slot){.hash = hash, .value = value};
+    size_t at = slot.hash & t->mask;
+    while (t->slots[at].value != NULL) {
+        at = (at + 1) & t->mask;
+    }
+    t->slots[at] = slot;
 }
 
-static void grow(struct map *m)
+static void table_remove(struct map_table *t, const struct map_slot *slot)
 {
-    struct map_slot *old = m->slots;
-    size_t old_count = old == NULL ? 0 : m->mask + 1;
-    size_t slots = old_count == 0 ? SLOTS_MIN : old_count * 2;
-    m->slots = check_alloc(slots * sizeof *m->slots);
-    m->mask = slots - 1;
-    for (size_t i = 0; i < old_count; i++) {
-        if (old[i].value != NULL) place(m, old[i].hash, old[i].value);
+    size_t gap = (size_t)(slot - t->slots);
+    for (size_t at = (gap + 1) & t->mask; t->slots[at].value != NULL; at = (at + 1) & t->mask) {
+        size_t home = t->slots[at].hash & t->mask;
+        /* Moves back only if its home isn't between the gap and itself. */
+        if (((at - home) & t->mask) < ((at - gap) & t->mask)) continue;
+        t->slots[gap] = t->slots[at];
+        gap = at;
     }
-    free(old);
+    t->slots[gap] = (struct map_slot){0};
+}
+
+static size_t table_slots(const struct map_table *t)
+{
+    return t->slots == NULL ? 0 : t->mask + 1;
+}
+
+/* Moves at least `count` slots of the old table. Returns true when it is empty. */
+static bool move_slots(struct map *m, struct map_old *old, size_t count)
+{
+    size_t end = old->moved + count;
+    for (; old->moved < table_slots(&old->table); old->moved++) {
+        struct map_slot *slot = &old->table.slots[old->moved];
+        if (slot->value == NULL && old->moved >= end) return false;
+        if (slot->value != NULL) table_put(&m->table, *slot);
+        slot->value = NULL;
+    }
+    free(old->table.slots);
+    return true;
+}
+
+static void resize_step(struct map *m)
+{
+    if (!move_slots(m, m->old, SLOTS_PER_STEP)) return;
+    free(m->old);
+    m->old = NULL;
+}
+
+static void resize(struct map *m, size_t slots)
+{
+    struct map_old old = {.table = m->table};
+    m->table = (struct map_table){check_alloc(slots * sizeof(struct map_slot)), slots - 1};
+    if (move_slots(m, &old, SLOTS_AT_ONCE)) return;
+    m->old = check_alloc(sizeof *m->old);
+    *m->old = old;
+}
+
+static inline struct map_slot *find(const struct map *m, uint64_t hash, const struct text *key)
+{
+    if (m->count == 0) return NULL;
+    struct map_slot *slot = table_find(m, &m->table, hash, key);
+    return slot != NULL || m->old == NULL ? slot : table_find(m, &m->old->table, hash, key);
 }
 
 static void insert(struct map *m, uint64_t hash, void *value)
 {
+    size_t slots = table_slots(&m->table);
     CHECK(value != NULL);
-    if (m->slots == NULL || (m->count + 1) * 4 > (m->mask + 1) * 3) grow(m);
-    place(m, hash, value);
+    if (m->old != NULL) {
+        resize_step(m);
+    } else if ((m->count + 1) * 4 > slots * 3) {
+        resize(m, slots == 0 ? SLOTS_MIN : slots * 2);
+    }
+    table_put(&m->table, (struct map_slot){.hash = hash, .value = value});
     m->count++;
 }
 
-static void *take(struct map *m, struct map_slot *slot)
+static void *take(struct map *m, uint64_t hash, const struct text *key)
 {
+    if (m->count == 0) return NULL;
+    struct map_table *t = &m->table;
+    struct map_slot *slot = table_find(m, t, hash, key);
+    if (slot == NULL && m->old != NULL) {
+        t = &m->old->table;
+        slot = table_find(m, t, hash, key);
+    }
     if (slot == NULL) return NULL;
     void *value = slot->value;
-    size_t gap = (size_t)(slot - m->slots);
-    for (size_t at = (gap + 1) & m->mask; m->slots[at].value != NULL; at = (at + 1) & m->mask) {
-        size_t home = m->slots[at].hash & m->mask;
-        /* Moves back only if its home isn't between the gap and itself. */
-        if (((at - home) & m->mask) < ((at - gap) & m->mask)) continue;
-        m->slots[gap] = m->slots[at];
-        gap = at;
-    }
-    m->slots[gap] = (struct map_slot){0};
+    size_t slots = table_slots(&m->table);
+    table_remove(t, slot);
     m->count--;
+    if (m->old != NULL) {
+        resize_step(m);
+    } else if (slots > SLOTS_AT_ONCE && m->count < slots / 8) {
+        resize(m, slots / 2);
+    }
     return value;
 }
 
@@ -113,7 +176,7 @@ void map_put(struct map *m, void *value)
 
 void *map_take(struct map *m, struct text key)
 {
-    return take(m, find(m, m->count == 0 ? 0 : map_hash(m->seed, key), &key));
+    return take(m, m->count == 0 ? 0 : map_hash(m->seed, key), &key);
 }
 
 void *map_get_u64(const struct map *m, uint64_t key)
@@ -132,14 +195,16 @@ void map_put_u64(struct map *m, uint64_t key, void *value)
 
 void *map_take_u64(struct map *m, uint64_t key)
 {
-    return take(m, find(m, mix(m->seed, key), NULL));
+    return take(m, mix(m->seed, key), NULL);
 }
 
 void *map_next(const struct map *m, size_t *at)
 {
-    if (m->slots == NULL) return NULL;
-    while (*at <= m->mask) {
-        void *value = m->slots[(*at)++].value;
+    size_t slots = table_slots(&m->table);
+    size_t end = slots + (m->old == NULL ? 0 : table_slots(&m->old->table));
+    while (*at < end) {
+        size_t i = (*at)++;
+        void *value = i < slots ? m->table.slots[i].value : m->old->table.slots[i - slots].value;
         if (value != NULL) return value;
     }
     return NULL;

@@ -1,5 +1,6 @@
-/* map.h - hash map from bytes or u64 to pointers. Open addressing, grows by doubling, seeded by the
- * caller so that clients can't choose collisions. Keys are not copied: they live in the value. */
+/* map.h - hash map from bytes or u64 to pointers. Open addressing, seeded by the caller so that
+ * clients can't choose collisions. It grows and shrinks in small steps, so no call takes time in
+ * proportion to its size. Keys are not copied: they live in the value. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,9 +13,14 @@ struct map_slot {
     uint64_t hash;
     void *value; /* NULL: free */
 };
+struct map_table {
+    struct map_slot *slots; /* NULL until the first put. */
+    size_t mask;            /* The number of slots, less one. */
+};
 struct map {
-    struct map_slot *slots;
-    size_t count, mask; /* mask + 1 slots; 0 slots until the first put */
+    struct map_table table;
+    struct map_old *old; /* The table that a resize is emptying, or NULL. */
+    size_t count;
     uint64_t seed;
     struct text (*key)(const void *value); /* NULL: keys are u64, compared by hash alone */
 };

@@ -78,11 +78,52 @@ static void u64_keys_are_found_by_hash_alone(void **state)
     map_free(&m);
 }
 
+static size_t used_slots(const struct map_table *t)
+{
+    size_t used = 0;
+    for (size_t i = 0; i <= t->mask; i++) {
+        used += t->slots[i].value != NULL;
+    }
+    return used;
+}
+
+/* Checks a map that should hold the keys in [from, until). */
+static void expect_keys(const struct map *m, uint64_t from, uint64_t until)
+{
+    size_t seen = 0;
+    for (size_t at = 0; map_next(m, &at) != NULL;) {
+        seen++;
+    }
+    assert_int_equal(seen, until - from);
+    for (uint64_t key = 0; key <= until; key++) {
+        assert_int_equal(map_get_u64(m, key) != NULL, key >= from && key < until);
+    }
+}
+
+static void no_call_moves_more_keys_in_a_larger_map(void **state)
+{
+    (void)state;
+    const uint64_t count = 200000;
+    struct map m;
+    map_init(&m, 1, NULL);
+    for (uint64_t i = 0; i < 2 * count; i++) {
+        size_t mask = m.table.mask;
+        if (i < count) map_put_u64(&m, i, things);
+        if (i >= count) assert_ptr_equal(map_take_u64(&m, i - count), things);
+        if (m.table.mask != mask) assert_in_range(used_slots(&m.table), 0, 1200);
+        if (m.table.mask == mask && (m.old == NULL || i % 4096 != 0)) continue;
+        expect_keys(&m, i < count ? 0 : i + 1 - count, i < count ? i + 1 : count);
+    }
+    assert_in_range(m.table.mask, 0, 2047);
+    map_free(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_puts_and_takes_find_what_is_in),
         cmocka_unit_test(u64_keys_are_found_by_hash_alone),
+        cmocka_unit_test(no_call_moves_more_keys_in_a_larger_map),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
