@@ -100,7 +100,9 @@ void delegate_failed(struct group *g, struct peer *p, const struct rpc *m)
 
 log_index delegate_index(const struct group *g, const struct peer *p)
 {
-    return env_mono(g->env).ns < p->delegation.until.ns ? p->delegation.index : 0;
+    const struct delegation *d = &p->delegation;
+    if (!p->up && !d->answered) return 0; /* No checkpoint is made for a peer that is down. */
+    return env_mono(g->env).ns < d->until.ns ? d->index : 0;
 }
 
 /* ---- as follower ---- */

@@ -96,6 +96,23 @@ static bool lives(const struct group *g, const struct peer *p)
     return heard || (p->up && core_peek_member(g->raft, p->id));
 }
 
+/* A follower that has adopted a checkpoint starts with the whole backlog of its fetch. The log may
+ * stay that much longer while the follower gains on it; otherwise a small log would outrun every
+ * checkpoint. */
+static void update_backlog(struct group *g)
+{
+    uint64_t bytes = log_total_bytes(g->log);
+    if (catchup_pin(g) != 0 || bytes < g->snapshot.backlog_bytes) g->snapshot.backlog_bytes = bytes;
+    if (bytes <= g->o.log_bytes_max) g->snapshot.backlog_bytes = 0;
+}
+
+static bool too_long_for_followers(const struct group *g)
+{
+    uint64_t bytes = log_total_bytes(g->log);
+    uint64_t backlog = g->snapshot.backlog_bytes;
+    return bytes > backlog && (bytes - backlog) / 3 > g->o.log_bytes_max;
+}
+
 /* A follower that lives and is behind keeps what it needs, and so does one that fetches a
  * checkpoint, from that on; as long as that is not out of proportion. One slow follower must not
  * fill the disks of those who lead it, one after the other. Who is behind the log's begin is helped
@@ -104,7 +121,7 @@ static bool lives(const struct group *g, const struct peer *p)
 static log_index pinned(const struct group *g, log_index keep)
 {
     if (disk_fills(g)) return keep;
-    if (log_total_bytes(g->log) / 3 > g->o.log_bytes_max) return keep;
+    if (catchup_pin(g) == 0 && too_long_for_followers(g)) return keep;
     if (entries_of(g) > LIMIT_LOG_ENTRIES) return keep;
     log_index pin = catchup_pin(g); /* that entry itself stays: a leader probes with it as prev */
     if (pin != 0 && pin - 1 < keep) keep = pin - 1;
@@ -141,6 +158,7 @@ bool snapshot_would_trim(const struct group *g)
 
 void snapshot_check(struct group *g)
 {
+    update_backlog(g);
     if (g->raft == NULL || g->snapshot.armed || !over_limit(g)) return;
     if (g->durable_index <= log_first(g->log)) return;
     if (core_peek_snapshot_pending(g->raft)) return;

@@ -12,6 +12,7 @@ struct raft_io_snapshot_put;
 struct snapshot {
     bool armed;     /* the core may take one */
     log_index keep; /* last entry to drop */
+    uint64_t backlog_bytes; /* The log's least size since a checkpoint last pinned it. */
 };
 
 /* Arms when the log is over its limits and the store no longer needs its head. */

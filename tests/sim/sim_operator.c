@@ -7,8 +7,6 @@
 
 #define SETTLE_NS (30 * NS_PER_S)
 #define STEP_NS (250 * NS_PER_MS)
-/* Under steady load a smaller log outruns every checkpoint, so no node could catch up in time. */
-#define LOG_BYTES_MIN KIB(24)
 
 static void pass(struct js_world *w, uint64_t most_ns)
 {
@@ -58,7 +56,6 @@ void sim_operator_restore(struct js_world *w, const struct fault_target *t)
     bool outage = sim_chance(s, 500);
     struct js_node *n = &w->node[restored];
     struct sim_disk snapshot;
-    if (w->log_bytes_max < LOG_BYTES_MIN) return;
     settle(w, "the start");
     stop_node(w, t, restored);
     sim_disk_copy(&snapshot, &n->disk);
@@ -116,7 +113,6 @@ static void scale(struct js_world *w, struct fault_target *t, unsigned replicas)
 
 void sim_operator_scale(struct js_world *w, struct fault_target *t)
 {
-    if (w->log_bytes_max < LOG_BYTES_MIN) return;
     scale(w, t, 5);
     scale(w, t, 3);
     scale(w, t, 5);

@@ -112,6 +112,35 @@ static void checkpoint_that_the_log_has_left_behind_is_replaced(void **state)
     w->env->ops = real;
 }
 
+static void write_more(struct raft_world *w, unsigned id, unsigned *total)
+{
+    raft_world_propose_many(w, id, 1000);
+    raft_world_wait_acked(w, *total += 1000);
+    raft_world_flush(w, id);
+}
+
+/* The fetch of a large state takes longer than a small log lasts. */
+static void log_is_kept_from_a_checkpoint_beyond_its_limit(void **state)
+{
+    struct raft_world *w = *state;
+    raft_world_wait(w, raft_world_has_leader, "a leader");
+    unsigned total = 0;
+    unsigned leader = raft_world_leader(w);
+    const struct raft_node *n = &w->n[leader];
+    write_more(w, leader, &total);
+    struct group_checkpoint c = {.id = 7, .index = n->toy.index, .term = n->toy.term};
+    group_checkpoint_made(n->group, &c);
+    while (group_log_bytes(n->group) < 5 * w->log_bytes_max) {
+        write_more(w, leader, &total);
+        assert_true(group_log_first(n->group) <= c.index);
+    }
+    group_checkpoint_gone(n->group);
+    for (unsigned round = 0; round < 3; round++) {
+        write_more(w, leader, &total);
+    }
+    assert_true(group_log_bytes(n->group) < 2 * w->log_bytes_max);
+}
+
 /* What it acknowledged before it was away is no reason: only a checkpoint helps it. */
 static void follower_that_the_log_has_left_behind_keeps_none_of_it(void **state)
 {
@@ -294,6 +323,7 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, three, end)
         T(checkpoint_that_the_log_has_passed_is_not_adopted),
         T(checkpoint_that_the_log_has_left_behind_is_replaced),
+        T(log_is_kept_from_a_checkpoint_beyond_its_limit),
         T(follower_that_the_log_has_left_behind_keeps_none_of_it),
         T(node_with_a_damaged_state_votes_on_and_is_refilled),
         T(follower_serves_and_the_leader_keeps_its_log),
