@@ -70,8 +70,9 @@ static void on_bye(struct link *l, const struct frame *f)
     bool outdated =
         h.kind == HELLO_REFUSE && h.reason == REASON_OUTDATED && !l->dialed && !l->peer->pub.up;
     if (h.kind != HELLO_BYE && !outdated) return;
+    bool believed = outdated && greeter_is_trusted(l) && !l->peer->pub.bystander;
     peer_drop(l->peer, h.reason, h.reason == REASON_STOPPING);
-    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
+    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
 }
 
 static void on_info(struct cluster *c, struct peer *p, struct slice body)

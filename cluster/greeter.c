@@ -227,9 +227,7 @@ static enum hello_reason greeter_login(struct link *l, const struct hello *h, st
     return REASON_NONE;
 }
 
-/* May a greeting on this link make the node exit? Without a password or TLS any process can claim
- * to be its successor. Then only the answer to a route that this node dialled counts. */
-static bool greeter_may_fence(const struct link *l)
+bool greeter_is_trusted(const struct link *l)
 {
     const struct cluster *c = l->cluster;
     return l->dialed || c->o.tls != NULL || greeter_hello(c, NULL).password.bytes != 0;
@@ -239,7 +237,7 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
 {
     struct cluster *c = l->cluster;
     node_id from = h->id;
-    bool fenced = v.fenced && greeter_may_fence(l);
+    bool fenced = v.fenced && greeter_is_trusted(l);
     if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
     /* The older process of a name learns that from our greeting, not from a bare refusal. */
     bool older = v.refuse == REASON_FENCED && text_equal(h->name, text_of(c->o.node_name));
@@ -329,8 +327,9 @@ static void on_refuse(struct link *l, const struct hello *h)
                             "refuses this node");
     if (h->reason == REASON_SELF && l->route != NULL) routes_self(l->route);
     struct cluster *c = l->cluster;
+    bool outdated = h->reason == REASON_OUTDATED && greeter_is_trusted(l);
     greeter_end(l, HELLO_BYE, h->reason);
-    if (h->reason == REASON_OUTDATED && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
+    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
 }
 
 void greeter_frame(struct link *l, const struct frame *f)

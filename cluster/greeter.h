@@ -22,6 +22,9 @@ void greeter_accepted(void *cluster, struct sock *s);
 void greeter_dialed(struct route *r, struct sock *s);
 /* Data: for an open control link. */
 void greeter_dialed_data(struct route *r, struct peer *p, struct sock *s);
+/* Returns true if a frame on this link may make the node exit or give up its store. Without a
+ * password or TLS any process can pose as a peer, so only a link that this node dialled counts. */
+bool greeter_is_trusted(const struct link *l);
 /* The link's frames, its end and its failure while it is greeting. */
 void greeter_frame(struct link *l, const struct frame *f);
 void greeter_gone(struct link *l);

@@ -180,7 +180,7 @@ struct handshake_verdict handshake_judge(const struct hello *self,
         return (struct handshake_verdict){.refuse = REASON_EPOCH, .left = h->epoch > self->epoch};
     if (known->id == 0) return (struct handshake_verdict){0};
     struct handshake_verdict verdict = judge_known(known, h);
-    /* The refused node gives up its store. A bystander has no data, so that may be the only copy. */
-    if (verdict.refuse == REASON_OUTDATED && self->bystander) verdict.refuse = REASON_NONE;
+    /* The refused node gives up its store. If this node has no data, that may be the only copy. */
+    if (verdict.refuse == REASON_OUTDATED && self->epoch == 0) verdict.refuse = REASON_NONE;
     return verdict;
 }

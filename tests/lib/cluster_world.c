@@ -54,6 +54,12 @@ static void on_info(void *ctx, struct cluster_peer *p)
     (void)p;
     ((struct member *)ctx)->infos++;
 }
+static uint32_t first_epoch(void *ctx)
+{
+    (void)ctx;
+    return 1;
+}
+
 static void on_fenced(void *ctx)
 {
     ((struct member *)ctx)->fenced++;
@@ -110,6 +116,7 @@ void world_start(struct world *w, int at, const struct start *s)
         .on_peer_info = on_info,
         .on_fenced = on_fenced,
         .on_left = on_left,
+        .epoch = s->has_data ? first_epoch : NULL,
         .ctx = m,
     };
     m->w = w;

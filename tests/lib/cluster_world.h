@@ -53,6 +53,7 @@ struct start {
     uint64_t incarnation, boots;
     unsigned routes; /* bits: members dialled */
     bool bystander;
+    bool has_data;
     const char *host; /* of the routes; NULL: 127.0.0.1 */
 };
 

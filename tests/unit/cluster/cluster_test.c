@@ -188,8 +188,10 @@ static void an_older_start_of_a_name_is_fenced(void **state)
 {
     struct world *w = *state;
     struct start s = world_plain[1];
+    struct start witness = world_plain[0];
     s.boots = 5;
-    world_start(w, 0, &world_plain[0]);
+    witness.has_data = true;
+    world_start(w, 0, &witness);
     world_start(w, 1, &s);
     REACH(w, world_pair_up);
     world_stop(w, 1);
@@ -298,21 +300,69 @@ static int raw_connect(int port)
     return fd;
 }
 
-/* A refusal or last word, from somebody who never said who he is. */
-static void send_bare(int port, enum hello_kind kind, enum hello_reason reason)
+static void send_hello(int fd, const struct hello *h)
 {
-    const struct hello h = {.kind = kind, .reason = reason};
     struct writer w;
     writer_init(&w, 64);
-    handshake_encode(&w, &h);
+    handshake_encode(&w, h);
     struct slice body = writer_take(&w);
     uint8_t header[FRAME_HEADER_BYTES];
     frame_header(header, &(struct frame){.type = FRAME_HELLO}, &body, 1);
-    int fd = raw_connect(port);
     assert_int_equal(write(fd, header, sizeof header), sizeof header);
     assert_int_equal(write(fd, body.at, body.bytes), body.bytes);
     slice_release(&body);
+}
+
+/* Sends a refusal or a goodbye without a greeting. */
+static void send_bare(int port, enum hello_kind kind, enum hello_reason reason)
+{
+    int fd = raw_connect(port);
+    send_hello(fd, &(struct hello){.kind = kind, .reason = reason});
     close(fd);
+}
+
+static int dialer;
+
+static bool n1_dropped_the_link(struct world *w)
+{
+    char ignored[512];
+    (void)w;
+    return recv(dialer, ignored, sizeof ignored, MSG_DONTWAIT) == 0;
+}
+
+/* Returns how often n1 was told to give up its store. The order of the names decides whether the
+ * link is open when the refusal arrives, so both orders are tried. */
+static int greet_and_call_outdated(struct world *w, const char *password)
+{
+    struct start s = world_plain[0];
+    s.password = password;
+    s.routes = 0;
+    world_start(w, 0, &s);
+    const char *const names[] = {"a", "z"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        dialer = raw_connect(w->m[0].port);
+        send_hello(dialer, &(struct hello){.kind = HELLO_GREET,
+                                       .id = 70 + i,
+                                       .epoch = 1,
+                                       .cluster = TEXT("c1"),
+                                       .name = text_of(names[i]),
+                                       .user = TEXT("u"),
+                                       .password = text_of(password)});
+        send_hello(dialer, &(struct hello){.kind = HELLO_REFUSE, .reason = REASON_OUTDATED});
+        REACH(w, n1_dropped_the_link);
+        close(dialer);
+    }
+    return w->m[0].left;
+}
+
+static void a_dialer_with_the_password_may_call_a_store_outdated(void **state)
+{
+    assert_int_equal(greet_and_call_outdated(*state, "p"), 2);
+}
+
+static void without_a_password_no_dialer_may_call_a_store_outdated(void **state)
+{
+    assert_int_equal(greet_and_call_outdated(*state, ""), 0);
 }
 
 static void a_stranger_refuses_nobody(void **state)
@@ -387,6 +437,8 @@ int main(void)
         WORLD_TEST(a_node_outlives_more_names_than_it_remembers),
         WORLD_TEST(strangers_stay_out),
         WORLD_TEST(a_stranger_refuses_nobody),
+        WORLD_TEST(a_dialer_with_the_password_may_call_a_store_outdated),
+        WORLD_TEST(without_a_password_no_dialer_may_call_a_store_outdated),
         WORLD_TEST(silent_strangers_keep_no_node_out),
         WORLD_TEST(a_nats_server_is_told_that_the_protocols_differ),
     };

@@ -57,8 +57,10 @@ static void peers_are_judged(void **state)
 {
     (void)state;
     struct hello self = greeting("n1", 1, 10, 5);
+    self.epoch = 1;
     for (const struct judge_row *r = judge_rows; r < ARRAY_END(judge_rows); r++) {
         struct hello h = greeting(r->name, r->id, r->incarnation, r->boots);
+        h.epoch = 1;
         struct handshake_verdict v = handshake_judge(&self, &r->known, &h);
         if (v.refuse != r->refuse || v.replace != r->replace || v.fenced != r->fenced)
             fail_msg("%s: %s, replace %d, fenced %d", r->what, handshake_reason_text(v.refuse),
@@ -66,12 +68,12 @@ static void peers_are_judged(void **state)
     }
 }
 
-static void a_bystander_admits_a_restored_node(void **state)
+static void a_node_without_data_admits_a_restored_node(void **state)
 {
     (void)state;
     struct hello self = greeting("n1", 1, 10, 5), h = greeting("n2", 2, 10, 1);
     const struct handshake_known known = {2, 10, 2, false, HOUR_NS};
-    self.bystander = true;
+    h.epoch = 1;
     assert_int_equal(handshake_judge(&self, &known, &h).refuse, REASON_NONE);
 }
 
@@ -216,7 +218,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(peers_are_judged),
-        cmocka_unit_test(a_bystander_admits_a_restored_node),
+        cmocka_unit_test(a_node_without_data_admits_a_restored_node),
         cmocka_unit_test(secrets_and_cluster_names_must_be_equal),
         cmocka_unit_test(data_of_two_epochs_is_kept_apart),
         cmocka_unit_test(greetings_come_back_and_cuts_do_not),
