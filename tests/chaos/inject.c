@@ -32,7 +32,8 @@ enum call {
     CALL_SYNC,
     CALL_RENAME,
     CALL_LOCK,
-    CALL_LIST
+    CALL_LIST,
+    CALL_READDIR
 };
 
 struct control {
@@ -125,6 +126,13 @@ ssize_t pread(int fd, void *to, size_t bytes, off_t at)
     return fails_on(CALL_READ, fd) ? -1 : syscall(SYS_pread64, fd, to, bytes, at);
 }
 
+/* RocksDB reads CURRENT and its manifest through this. */
+#undef fread_unlocked
+size_t fread_unlocked(void *to, size_t size, size_t count, FILE *file)
+{
+    return fails_on(CALL_READ, fileno(file)) ? 0 : NEXT(fread_unlocked)(to, size, count, file);
+}
+
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t at)
 {
     return fails_on(CALL_WRITE, fd) ? -1 : syscall(SYS_pwritev, fd, parts, count, at, 0);
@@ -164,6 +172,16 @@ int fcntl(int fd, int command, ...)
 DIR *opendir(const char *path)
 {
     return fails(CALL_LIST, path) ? NULL : NEXT(opendir)(path);
+}
+
+/* Each listing gets two names first, so that its caller is left with an incomplete list. */
+struct dirent *readdir(DIR *dir)
+{
+    static __thread unsigned names;
+    struct dirent *found = NULL;
+    if (names < 2 || !fails_on(CALL_READDIR, dirfd(dir))) found = NEXT(readdir)(dir);
+    names = found == NULL ? 0 : names + 1;
+    return found;
 }
 
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)

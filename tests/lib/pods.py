@@ -22,7 +22,7 @@ import servers
 from servers import eventually
 
 INJECT_SOURCE = os.path.join(os.path.dirname(__file__), "..", "chaos", "inject.c")
-CALLS = ("open", "read", "write", "sync", "rename", "lock", "list")
+CALLS = ("open", "read", "write", "sync", "rename", "lock", "list", "readdir")
 ALWAYS = 1 << 30
 CONTROL = struct.Struct("<6i")
 
@@ -202,13 +202,14 @@ class StatefulSet:
         return [pod for pod in self.pods if pod is not leader]
 
     def supervise(self, seconds: float) -> None:
-        """Restarts pods that have exited, for so long."""
-        end = time.monotonic() + seconds
+        """Restarts pods that have exited, for so long. It backs off as the kubelet does, but from 0.5 to 30 s."""
+        end, pause = time.monotonic() + seconds, 0.5
         while True:
             start(pod for pod in self.pods if not pod.running())
             if time.monotonic() >= end:
                 return
-            time.sleep(0.5)
+            time.sleep(min(pause, max(0.0, end - time.monotonic())))
+            pause = min(30.0, pause * 1.2)
 
 
 def start(pods: Iterable[Pod]) -> None:
