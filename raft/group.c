@@ -191,6 +191,7 @@ static void turn(struct env_defer *d)
     LIST_FOREACH (n, &g->peers) {
         peer_stream_turn(CONTAINER_OF(n, struct peer, node));
     }
+    pump_uncache(g);
     announce(g);
 }
 

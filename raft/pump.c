@@ -114,6 +114,17 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
     return 0;
 }
 
+void pump_uncache(struct group *g)
+{
+    log_index last = g->pump.index;
+    LIST_FOREACH (n, &g->peers) {
+        const struct peer *p = CONTAINER_OF(n, struct peer, node);
+        bool sending = core_peek_leads(g->raft) && p->up && p->acked != 0;
+        if (sending && p->acked < last) last = p->acked;
+    }
+    log_uncache(g->log, last);
+}
+
 void pump_run(struct group *g)
 {
     struct pump *p = &g->pump;

@@ -28,3 +28,5 @@ void pump_init(struct group *g);
 void pump_free(struct group *g);
 /* Applies what is committed, as far as payloads are at hand; so many bytes a turn at most. */
 void pump_run(struct group *g);
+/* Releases the payloads that are applied here and that no connected follower still waits for. */
+void pump_uncache(struct group *g);

@@ -21,8 +21,8 @@
 #define CATCH_UP_NS (600 * NS_PER_S) /* the longest log is read in less */
 /* While all members are here; and what the store has not written yet, which no limit cuts. An entry
  * takes 150 bytes of memory, here and in the core. */
-#define CALM_BYTES MIB(32)
-#define CALM_ENTRIES 32768u
+#define CALM_BYTES MIB(4)
+#define CALM_ENTRIES 512u
 
 static log_index entries_of(const struct group *g)
 {

@@ -26,6 +26,7 @@ void log_add_free(struct log *l, struct segment *s)
         l->free = check_realloc(l->free, l->free_max * sizeof(struct segment *));
     }
     s->seq = 0;
+    s->freed = env_mono(l->env);
     l->free[l->free_count++] = s;
 }
 
@@ -84,6 +85,11 @@ static void cache_evict(struct log *l)
         cache_drop_first(c);
 }
 
+void log_uncache(struct log *l, log_index last)
+{
+    log_cache_trim(l, (last < l->durable ? last : l->durable) + 1);
+}
+
 void log_cache_push(struct log *l, log_index i, struct slice payload)
 {
     struct log_cache *c = &l->cache;
@@ -113,7 +119,7 @@ static uint64_t segment_bytes(const struct log_options *o)
 }
 
 /* Zeros are written before a segment's first use, so a log that stays small has small ones. */
-static uint32_t size_first(const struct log *l)
+uint32_t log_size_first(const struct log *l)
 {
     uint32_t least = LOG_SEGMENT_BYTES_MIN / LOG_PAGE_BYTES;
     uint32_t pages = l->segment_pages / LOG_SEGMENT_GROWTH;
@@ -122,14 +128,17 @@ static uint32_t size_first(const struct log *l)
 
 uint32_t log_size_next(const struct log *l)
 {
-    uint32_t pages = size_first(l);
-    if (l->open != NULL && l->open->pages >= pages) pages = 2 * l->open->pages;
+    uint32_t pages = log_size_first(l);
+    if (l->prepare.failed) return pages; /* The disk is full, and its reserve is small. */
+    for (size_t n = LOG_SEGMENTS_PER_SIZE; n <= l->segments_count && pages < l->segment_pages;
+         n += LOG_SEGMENTS_PER_SIZE)
+        pages *= 2;
     return pages > l->segment_pages ? l->segment_pages : pages;
 }
 
 bool log_size_whole(const struct log *l, uint32_t pages)
 {
-    uint32_t at = size_first(l);
+    uint32_t at = log_size_first(l);
     while (at < pages && at < l->segment_pages)
         at = 2 * at > l->segment_pages ? l->segment_pages : 2 * at;
     return pages == at || pages > l->segment_pages;
@@ -142,7 +151,7 @@ int log_open(const struct log_options *o, struct log **out)
     l->env = o->env;
     l->dir = check_strdup(o->dir);
     l->owner = (struct log_page_owner){.identity = o->identity, .group = o->group};
-    l->cache.bytes_max = o->cache_bytes == 0 ? MIB(64) : o->cache_bytes;
+    l->cache.bytes_max = o->cache_bytes == 0 ? MIB(32) : o->cache_bytes;
     l->segment_pages = (uint32_t)(segment_bytes(o) / LOG_PAGE_BYTES);
     list_init(&l->reads);
     log_run_init(&l->index, 1);

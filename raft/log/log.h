@@ -25,7 +25,7 @@ struct log_options {
     const char *dir;
     uint64_t identity; /* cluster and node: pages of another log are foreign, never read as ours */
     uint32_t group;    /* 0 */
-    uint64_t cache_bytes;   /* payloads kept in memory; default 64 MiB */
+    uint64_t cache_bytes;   /* payloads kept in memory; default 32 MiB */
     uint64_t segment_bytes; /* default 16 MiB, less on a volume below 4 GiB */
     /* Everything up to index is durable. On the loop, in order. */
     void (*on_durable)(void *ctx, log_index index);
@@ -78,6 +78,8 @@ void log_reset(struct log *l, log_index index, log_term term, const struct log_f
 /* The payload of (i, term) by reference, if it is cached or pending; barriers and configurations
  * always are. E_NOTFOUND: no such entry; E_AGAIN: on disk, use log_read. */
 NODISCARD int log_get(struct log *l, log_index i, log_term term, struct slice *out);
+/* Releases the cached payloads up to `last`, as far as they are durable. */
+void log_uncache(struct log *l, log_index last);
 /* Reads from disk on the pool; done on the loop once. rc 0: payload is the caller's. E_NOTFOUND:
  * gone meanwhile. Damaged and still current: FATAL(EXIT_CORRUPT) until repair from peers is there.
  */

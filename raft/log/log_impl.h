@@ -13,8 +13,9 @@
 #define LOG_BATCH_BYTES_MAX MIB(4) /* more would only add latency: a disk streams at this size */
 #define LOG_SEGMENT_BYTES_DEFAULT MIB(16)
 #define LOG_SEGMENT_BYTES_MIN KIB(64)
-#define LOG_SEGMENT_GROWTH 4u /* the first is so much smaller; each is twice the one before */
-#define LOG_FREE_SEGMENTS_MAX 4u /* zeroed or recycled, waiting; what is more is deleted */
+#define LOG_SEGMENT_GROWTH 4u     /* The segments of a short log are so many times smaller. */
+#define LOG_SEGMENTS_PER_SIZE 16u /* The size doubles whenever the log has so many more. */
+#define LOG_FREE_SEGMENTS_MAX 16u /* Kept for reuse. */
 
 /* One record on its way to the disk. */
 struct log_op {
@@ -60,7 +61,10 @@ struct log_prepare {
     bool full; /* no space for another segment: tried again */
     bool awaited; /* by the next batch */
     bool failed; /* the last try; also while the next is under way */
+    bool sparse; /* See segment_create. */
     struct env_timer again;
+    bool aging;
+    struct env_timer aged; /* Runs while more than one segment is free. */
     int rc; /* the thread's; full is the loop's */
     uint32_t number, pages;
     struct segment *segment, *remove; /* made; to be deleted */
@@ -107,6 +111,7 @@ struct log {
     struct log_run open_run; /* entries of the open segment */
     struct segment *open;
     uint32_t open_page; /* the next batch goes there */
+    uint32_t open_batches; /* written to it by this process */
     bool open_sealed;   /* its index is written: the next batch rolls */
     uint32_t index_page, index_pages;
     uint64_t next_batch;
@@ -129,6 +134,8 @@ struct log {
 };
 
 /* log.c */
+/* Pages of the smallest segment, which takes any batch but that of one large entry. */
+uint32_t log_size_first(const struct log *l);
 /* Pages of the segment to be made next. */
 uint32_t log_size_next(const struct log *l);
 /* Is it a size that segments are made with? */

@@ -404,7 +404,7 @@ static int create_first(struct log *l)
     if (l->free_count > 0)
         s = l->free[--l->free_count];
     else
-        rc = segment_create(l->env, l->dir, l->number_next++, log_size_next(l), &s);
+        rc = segment_create(l->env, l->dir, l->number_next++, log_size_next(l), false, &s);
     if (rc != 0) return rc;
     struct segment_head head = {.state = l->written, .pages = s->pages};
     log_add_segment(l, s);

@@ -19,6 +19,9 @@
 #include "store/base/logger.h"
 
 #define PREPARE_AGAIN_NS (500 * NS_PER_MS)
+#define FREE_NS (12 * NS_PER_S) /* Longer than between two flushes of a quiet node. */
+/* The first sync of space that was only reserved costs about as much as zeroing so many pages. */
+#define SPARSE_BATCH_PAGES 6u
 
 /* ---- the thread's side ---- */
 
@@ -111,7 +114,7 @@ static void prepare_run(struct env_job *job)
         must(l, "removing a segment", segment_remove(s));
         return;
     }
-    p->rc = segment_create(l->env, l->dir, p->number, p->pages, &p->segment);
+    p->rc = segment_create(l->env, l->dir, p->number, p->pages, p->sparse, &p->segment);
     if (p->rc != E_FULL) must(l, "making a segment", p->rc);
 }
 
@@ -122,13 +125,15 @@ static void prepare(struct log *l, uint32_t pages)
     l->prepare.busy = true;
     l->prepare.number = l->number_next++;
     l->prepare.pages = pages;
+    l->prepare.sparse = l->open_page > SPARSE_BATCH_PAGES * l->open_batches;
     env_submit(l->env, l->preparer, &l->prepare.job);
 }
 
 static struct segment *take_free_at(struct log *l, size_t i)
 {
     struct segment *s = l->free[i];
-    l->free[i] = l->free[--l->free_count];
+    l->free_count--;
+    memmove(l->free + i, l->free + i + 1, (l->free_count - i) * sizeof(struct segment *));
     return s;
 }
 
@@ -140,13 +145,23 @@ static struct segment *take_free(struct log *l, uint32_t pages)
     return NULL;
 }
 
-/* Segments of another size (a large entry's, those of a smaller log) go, and what is too many. */
+/* A busy log uses the same files again and again. After a burst it gives the spare ones back. */
+static bool surplus(const struct log *l, const struct segment *s)
+{
+    if (s->pages > l->segment_pages || s->pages < log_size_first(l)) return true;
+    if (l->free_count > 1 && env_mono(l->env).ns - s->freed.ns >= FREE_NS) return true;
+    return l->free_count > LOG_FREE_SEGMENTS_MAX;
+}
+
 static void remove_surplus(struct log *l)
 {
+    if (l->free_count > 1 && !l->prepare.aging) {
+        l->prepare.aging = true;
+        env_timer_start(&l->prepare.aged, FREE_NS / 4);
+    }
     if (l->prepare.busy) return;
     for (size_t i = 0; i < l->free_count; i++) {
-        bool odd = l->free[i]->pages > l->segment_pages || l->free[i]->pages < log_size_next(l);
-        if (l->free[i]->reads > 0 || (!odd && l->free_count <= LOG_FREE_SEGMENTS_MAX)) continue;
+        if (l->free[i]->reads > 0 || !surplus(l, l->free[i])) continue;
         l->prepare.remove = take_free_at(l, i);
         l->prepare.rc = l->prepare.failed ? E_FULL : 0; /* as it is */
         l->prepare.busy = true;
@@ -155,13 +170,20 @@ static void remove_surplus(struct log *l)
     }
 }
 
+static void free_aged(struct env_timer *t)
+{
+    struct log_prepare *p = CONTAINER_OF(t, struct log_prepare, aged);
+    p->aging = false;
+    remove_surplus(CONTAINER_OF(p, struct log, prepare));
+}
+
 /* Zeroing a segment takes longer than a batch may wait: it is done while the open one fills, and
  * early, so that a full disk is noticed while most of that is left. */
 static void prepare_ahead(struct log *l)
 {
     if (l->prepare.busy || l->prepare.full || l->open_page < l->open->pages / 8) return;
     for (size_t i = 0; i < l->free_count; i++) {
-        if (l->free[i]->pages >= log_size_next(l)) return;
+        if (l->free[i]->pages >= log_size_first(l)) return;
     }
     prepare(l, log_size_next(l));
 }
@@ -237,7 +259,7 @@ struct plan {
 static struct plan choose(const struct log *l)
 {
     struct plan p = {0};
-    uint64_t max = (uint64_t)log_size_next(l) / 2 * LOG_PAGE_CONTENT;
+    uint64_t max = (uint64_t)log_size_first(l) / 2 * LOG_PAGE_CONTENT;
     if (max > LOG_BATCH_BYTES_MAX) max = LOG_BATCH_BYTES_MAX;
     for (; p.ops < l->queue.count; p.ops++) {
         const struct log_op *op = &l->queue.ops[l->queue.head + p.ops];
@@ -282,6 +304,7 @@ static void plan_roll(struct log *l, struct segment *next)
     log_add_segment(l, next);
     l->open = next;
     l->open_page = 1;
+    l->open_batches = 0;
     l->open_sealed = false;
     log_run_reset(&l->open_run, l->written.last + 1);
 }
@@ -314,6 +337,7 @@ static void place_batch(struct log *l)
         if (op->record.kind == LOG_RECORD_RESET) log_run_reset(&l->open_run, op->record.a + 1);
     }
     l->open_page += f->pages;
+    l->open_batches++;
     CHECK(l->open_page <= l->open->pages);
 }
 
@@ -437,10 +461,12 @@ void log_writer_init(struct log *l)
     l->flight.job = (struct env_job){.run = writer_run, .done = writer_done};
     writer_init(&l->flight.index, KIB(16));
     env_timer_init(l->env, &l->prepare.again, prepare_again);
+    env_timer_init(l->env, &l->prepare.aged, free_aged);
     l->prepare.job = (struct env_job){.run = prepare_run, .done = prepare_done};
     l->writer = l->env->ops->worker_new(l->env, "log");
     l->reader = l->env->ops->worker_new(l->env, "log read");
     l->preparer = l->env->ops->worker_new(l->env, "log files");
+    if (l->free_count > 1) env_timer_start(&l->prepare.aged, FREE_NS);
 }
 
 void log_writer_free(struct log *l)
@@ -451,6 +477,7 @@ void log_writer_free(struct log *l)
         l->env->ops->worker_free(l->reader);
         l->env->ops->worker_free(l->preparer);
         env_timer_stop(&l->prepare.again);
+        env_timer_stop(&l->prepare.aged);
         list_remove(&l->defer.node);
     }
     for (size_t i = 0; i < f->count; i++)

@@ -86,15 +86,24 @@ static int write_zeros(struct segment *s, uint32_t pages)
     return rc;
 }
 
+static int fill(struct segment *s, uint32_t pages, bool sparse)
+{
+    const struct env_ops *ops = s->env->ops;
+    if (!sparse || ops->file_allocate == NULL) return write_zeros(s, pages);
+    int rc = ops->file_allocate(s->file, (uint64_t)pages * LOG_PAGE_BYTES);
+    return rc == E_INVAL ? write_zeros(s, pages) : rc;
+}
+
 int segment_create(struct env *env,
                    const char *dir,
                    uint32_t number,
                    uint32_t pages,
+                   bool sparse,
                    struct segment **out)
 {
     struct segment *s = segment_new(env, dir, number);
     int rc = env->ops->file_open(env, s->path, OPEN_FLAGS | ENV_CREATE | ENV_EXCL, &s->file);
-    if (rc == 0) rc = write_zeros(s, pages);
+    if (rc == 0) rc = fill(s, pages, sparse);
     if (rc == 0) rc = env->ops->file_sync(s->file);
     if (rc == 0) rc = env->ops->dir_sync(env, dir);
     if (rc == E_FULL && s->file != NULL) { /* what was written of it is given back */

@@ -17,6 +17,7 @@ struct segment {
     uint32_t pages;
     uint32_t seq;   /* 0: free */
     unsigned reads; /* reads under way: the file stays open */
+    struct mono freed;
 };
 struct segment_head {
     struct log_state state;           /* as the segment begins */
@@ -27,11 +28,13 @@ struct segment_head {
 /* The number in a file's name; false: not a segment. */
 bool segment_parse_name(const char *name, uint32_t *number);
 NODISCARD int segment_open(struct env *env, const char *dir, uint32_t number, struct segment **out);
-/* A new file of zeros, durable with its name. */
+/* Creates a file that reads as zeros, durable with its name. With `sparse` the file system only
+ * reserves the space where it can, which costs no writes now but a little in each later sync. */
 NODISCARD int segment_create(struct env *env,
                              const char *dir,
                              uint32_t number,
                              uint32_t pages,
+                             bool sparse,
                              struct segment **out);
 void segment_close(struct segment *s);           /* NULL is harmless */
 NODISCARD int segment_remove(struct segment *s); /* closes and deletes */

@@ -70,7 +70,7 @@ struct env_ops {
     int (*file_sync)(struct env_file *); /* data and what is needed to read it back (fdatasync) */
     int (*file_size)(struct env_file *, uint64_t *out);
     int (*file_truncate)(struct env_file *, uint64_t bytes);
-    int (*file_allocate)(struct env_file *, uint64_t bytes); /* reserves disk space; may be NULL */
+    int (*file_allocate)(struct env_file *, uint64_t bytes); /* may be NULL; E_INVAL: unsupported */
     int (*rename)(struct env *, const char *from, const char *to);
     int (*unlink)(struct env *, const char *path);
     int (*mkdir)(struct env *, const char *path); /* with parents; present is fine */

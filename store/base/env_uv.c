@@ -291,7 +291,10 @@ static void *worker_main(void *arg)
         pthread_mutex_lock(&w->mutex);
         bool wake = list_empty(&w->finished);
         list_push_back(&w->finished, n);
-        if (wake) uv_async_send(&w->env->finished);
+        if (!wake) continue;
+        pthread_mutex_unlock(&w->mutex); /* The loop may run at once, and needs the lock. */
+        uv_async_send(&w->env->finished);
+        pthread_mutex_lock(&w->mutex);
     }
     pthread_mutex_unlock(&w->mutex);
     return NULL;
@@ -320,8 +323,8 @@ static void uv_worker_submit(struct env_worker *w, struct env_job *job)
     pthread_mutex_lock(&w->mutex);
     CHECK(!w->ending);
     list_push_back(&w->queue, &job->node);
-    pthread_cond_signal(&w->wake);
     pthread_mutex_unlock(&w->mutex);
+    pthread_cond_signal(&w->wake); /* Under the lock, the worker would wake only to wait for it. */
 }
 
 static void worker_release(struct env_worker *w)
@@ -501,7 +504,10 @@ static int uv_file_truncate(struct env_file *f, uint64_t bytes)
 
 static int uv_file_allocate(struct env_file *f, uint64_t bytes)
 {
-    int number = posix_fallocate(f->fd, 0, (off_t)bytes);
+    int number = EINTR;
+    while (number == EINTR)
+        number = posix_fallocate(f->fd, 0, (off_t)bytes);
+    if (number == EINVAL || number == EOPNOTSUPP) return E_INVAL; /* Not on this file system. */
     return number == 0 ? 0 : failed("allocate", f->path, number);
 }
 

@@ -247,7 +247,7 @@ static void segments_grow_with_the_log(void **state)
                             .on_vote_durable = on_vote};
     assert_int_equal(log_open(&o, &rig.log), 0);
     assert_int_equal(file_bytes(1), 64u << 10);
-    for (int i = 0; i < 40; i++) {
+    for (int i = 0; i < 120; i++) {
         append(1, 30000);
         settle();
         if (i == 20) {
@@ -255,12 +255,67 @@ static void segments_grow_with_the_log(void **state)
             assert_int_equal(log_open(&o, &rig.log), 0);
         }
     }
-    for (unsigned n = 1; n < 3; n++)
-        assert_int_equal(file_bytes(n), 64u << 10 << (n - 1));
-    assert_int_equal(file_bytes(3), 256u << 10);
-    assert_int_equal(file_bytes(4), 256u << 10);
+    assert_int_equal(file_bytes(16), 64u << 10);
+    assert_int_equal(file_bytes(17), 128u << 10);
+    assert_int_equal(file_bytes(32), 128u << 10);
+    assert_int_equal(file_bytes(33), 256u << 10);
+    assert_int_equal(file_bytes(36), 256u << 10);
     expect_entry(1, 1, 30000);
     expect_entry(40, 1, 30000);
+}
+
+static uint64_t allocated_bytes;
+
+static int counted_allocate(struct env_file *f, uint64_t bytes)
+{
+    allocated_bytes += bytes;
+    return real_ops->file_allocate(f, bytes);
+}
+
+static int unsupported_allocate(struct env_file *f, uint64_t bytes)
+{
+    (void)f;
+    (void)bytes;
+    return E_INVAL;
+}
+
+static void append_batches(int count, size_t bytes)
+{
+    for (int i = 0; i < count; i++) {
+        append(1, bytes);
+        settle();
+    }
+}
+
+static void only_segments_for_small_batches_are_zeroed(void **state)
+{
+    (void)state;
+    ops.file_allocate = counted_allocate;
+    must_open();
+    append_batches(40, 100);
+    assert_int_equal(allocated_bytes, 0);
+    append_batches(20, 26000);
+    assert_true(allocated_bytes >= 6 * (uint64_t)SEGMENT_BYTES);
+    ops.file_allocate = unsupported_allocate;
+    append_batches(10, 26000);
+    reopen();
+    expect_entry(55, 1, 26000);
+    expect_entry(70, 1, 26000);
+}
+
+static void payloads_are_released_only_once_durable(void **state)
+{
+    (void)state;
+    struct slice got;
+    assert_int_equal(open_as(IDENTITY, 1U << 20), 0);
+    append_batches(2, 100);
+    append(1, 100);
+    log_uncache(rig.log, 3);
+    assert_int_equal(log_get(rig.log, 2, 1, &got), E_AGAIN);
+    assert_int_equal(log_get(rig.log, 3, 1, &got), 0);
+    slice_release(&got);
+    settle();
+    expect_entry(2, 1, 100);
 }
 
 static void configurations_and_barriers_are_always_at_hand(void **state)
@@ -375,6 +430,8 @@ int main(void)
         TEST(trimmed_space_is_used_again),
         TEST(a_surplus_file_that_is_gone_already_ends_nothing),
         TEST(segments_grow_with_the_log),
+        TEST(only_segments_for_small_batches_are_zeroed),
+        TEST(payloads_are_released_only_once_durable),
         TEST(configurations_and_barriers_are_always_at_hand),
         TEST(a_reset_log_starts_behind_the_checkpoint),
         TEST(a_read_of_a_trimmed_entry_finds_nothing),
