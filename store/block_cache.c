@@ -5,6 +5,11 @@
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
+/* Delivery, sending and acknowledging each visit a block, a little apart. */
+#define PASSED_BYTES MIB(8)
+#define PASSED_PER_HELD 16 /* More readers leave more blocks behind. */
+#define NEIGHBOUR_BLOCKS 3
+
 static struct cached_block *block_of(struct list_node *n)
 {
     return CONTAINER_OF(n, struct cached_block, node);
@@ -15,6 +20,7 @@ void block_cache_init(struct block_cache *c, struct kv *kv, uint64_t bytes_max)
     *c = (struct block_cache){.kv = kv, .bytes_max = bytes_max};
     map_init(&c->by_number, 0, NULL);
     list_init(&c->unused);
+    list_init(&c->passed);
 }
 
 void block_cache_discard(struct kv *kv, struct cached_block *b)
@@ -31,13 +37,47 @@ static void forget(struct block_cache *c, struct cached_block *b)
     block_cache_discard(c->kv, b);
 }
 
+static void unlist(struct block_cache *c, struct cached_block *b)
+{
+    list_remove(&b->node);
+    *(b->passed ? &c->passed_bytes : &c->unused_bytes) -= b->bytes;
+}
+
 static void trim(struct block_cache *c, uint64_t bytes_max)
 {
-    while (c->unused_bytes > bytes_max) {
-        struct cached_block *b = block_of(list_pop_front(&c->unused));
-        c->unused_bytes -= b->bytes;
+    for (;;) {
+        uint64_t held = c->bytes - c->unused_bytes - c->passed_bytes;
+        bool full = c->unused_bytes + c->passed_bytes > bytes_max;
+        if (!full && c->passed_bytes <= PASSED_BYTES + PASSED_PER_HELD * held) return;
+        bool passed = !full || c->passed_bytes > bytes_max / 4;
+        struct cached_block *b = block_of(list_first(passed ? &c->passed : &c->unused));
+        unlist(c, b);
         forget(c, b);
     }
+}
+
+static void enlist(struct block_cache *c, struct cached_block *b, bool passed)
+{
+    b->node = (struct list_node){0};
+    b->passed = passed;
+    list_push_back(passed ? &c->passed : &c->unused, &b->node);
+    *(passed ? &c->passed_bytes : &c->unused_bytes) += b->bytes;
+    trim(c, c->bytes_max);
+}
+
+static void insert(struct block_cache *c, struct cached_block *b)
+{
+    const struct block_view *v = &b->view;
+    for (size_t i = 0; i < BLOCK_CACHE_RECENT; i++) {
+        const struct block_recent *r = &c->recent[i];
+        uint64_t distance = r->first < v->first ? v->first - r->first : r->first - v->first;
+        if (r->of.account == v->of.account && r->of.stream == v->of.stream && distance != 0 &&
+            distance <= NEIGHBOUR_BLOCKS * (v->last - v->first + 1))
+            b->in_sequence = true;
+    }
+    c->recent[c->reads++ % BLOCK_CACHE_RECENT] = (struct block_recent){v->of, v->first};
+    c->bytes += b->bytes;
+    map_put_u64(&c->by_number, b->number, b);
 }
 
 void block_cache_close(struct block_cache *c)
@@ -93,10 +133,8 @@ void block_cache_put(struct block_cache *c, struct cached_block *b)
         block_cache_discard(c->kv, b);
         return;
     }
-    c->bytes += b->bytes;
-    map_put_u64(&c->by_number, b->number, b);
-    b->refs = 1;
-    block_cache_release(c, b);
+    insert(c, b);
+    enlist(c, b, false);
 }
 
 int block_cache_get(struct block_cache *c, uint64_t number, struct cached_block **out)
@@ -110,11 +148,9 @@ int block_cache_get(struct block_cache *c, uint64_t number, struct cached_block 
             free(b);
             return rc == E_NOTFOUND || rc == E_CORRUPT ? damaged(number, how) : rc;
         }
-        c->bytes += b->bytes;
-        map_put_u64(&c->by_number, number, b);
+        insert(c, b);
     } else if (b->refs == 0) {
-        list_remove(&b->node);
-        c->unused_bytes -= b->bytes;
+        unlist(c, b);
     }
     b->refs++;
     *out = b;
@@ -125,9 +161,5 @@ void block_cache_release(struct block_cache *c, struct cached_block *b)
 {
     if (b == NULL) return;
     CHECK(b->refs > 0);
-    if (--b->refs > 0) return;
-    b->node = (struct list_node){0};
-    list_push_back(&c->unused, &b->node);
-    c->unused_bytes += b->bytes;
-    trim(c, c->bytes_max);
+    if (--b->refs == 0) enlist(c, b, b->in_sequence);
 }

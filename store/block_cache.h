@@ -13,14 +13,28 @@ struct cached_block {
     struct list_node node; /* in unused, while nobody holds it */
     struct kv_pin pin;
     uint64_t bytes;
+    bool in_sequence; /* It was read right after a neighbour in its stream. */
+    bool passed;      /* It is in that list, not in unused. */
     struct block_view view;
 };
 
+#define BLOCK_CACHE_RECENT 16
+
+struct block_recent {
+    struct key_stream of;
+    stream_seq first;
+};
+
+/* A reader that goes through a stream does not come back. So the blocks that it has passed get a
+ * small share of the cache, and neither grow the process nor push out blocks of key lookups. */
 struct block_cache {
     struct kv *kv;
     struct map by_number;
     struct list unused; /* the longest unused first */
-    uint64_t bytes, unused_bytes, bytes_max;
+    struct list passed; /* The same, of blocks that were read in sequence and have been used. */
+    uint64_t bytes, unused_bytes, passed_bytes, bytes_max;
+    struct block_recent recent[BLOCK_CACHE_RECENT]; /* The blocks read last, in a ring. */
+    size_t reads;
 };
 
 void block_cache_init(struct block_cache *c, struct kv *kv, uint64_t bytes_max);

@@ -35,6 +35,7 @@ struct kv_figures {
     uint64_t memory_bytes;   /* memtables, table readers and cache */
     uint64_t memtable_bytes; /* written and not flushed */
     uint64_t disk_bytes;
+    uint64_t state_bytes; /* The part of disk_bytes that is KV_STATE. */
 };
 
 struct kv {

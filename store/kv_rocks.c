@@ -30,7 +30,7 @@ struct rocks {
     rocksdb_options_t *options[KV_FAMILIES];
     rocksdb_cache_t *cache;
     rocksdb_writeoptions_t *write_options;
-    rocksdb_readoptions_t *get_options;
+    rocksdb_readoptions_t *get_options[KV_FAMILIES];
 };
 
 struct kv_batch {
@@ -82,11 +82,11 @@ static int rocks_get(struct kv *kv, enum kv_family family, struct text key, stru
 {
     struct rocks *r = self(kv);
     char *error = NULL;
+    const rocksdb_readoptions_t *options = r->get_options[family];
     rocksdb_pinnableslice_t *pin =
-        rocksdb_get_pinned_cf(r->db, r->get_options, r->family[family], key.at, key.bytes, &error);
+        rocksdb_get_pinned_cf(r->db, options, r->family[family], key.at, key.bytes, &error);
     if (must_read_again(r, &error))
-        pin = rocksdb_get_pinned_cf(r->db, r->get_options, r->family[family], key.at, key.bytes,
-                                    &error);
+        pin = rocksdb_get_pinned_cf(r->db, options, r->family[family], key.at, key.bytes, &error);
     if (error != NULL) return take_error(r, error, "get");
     if (pin == NULL) return E_NOTFOUND;
     out->impl = pin;
@@ -307,6 +307,7 @@ static void rocks_figures(struct kv *kv, struct kv_figures *out)
         out->memory_bytes += figure(r, f, "rocksdb.estimate-table-readers-mem");
         out->disk_bytes += figure(r, f, "rocksdb.live-sst-files-size");
     }
+    out->state_bytes = figure(r, KV_STATE, "rocksdb.live-sst-files-size");
     out->memory_bytes += out->memtable_bytes;
 }
 
@@ -323,7 +324,8 @@ static void release(struct rocks *r)
     }
     if (r->cache != NULL) rocksdb_cache_destroy(r->cache);
     if (r->write_options != NULL) rocksdb_writeoptions_destroy(r->write_options);
-    if (r->get_options != NULL) rocksdb_readoptions_destroy(r->get_options);
+    for (enum kv_family f = KV_DATA; f < KV_FAMILIES; f++)
+        if (r->get_options[f] != NULL) rocksdb_readoptions_destroy(r->get_options[f]);
     free(r->dir);
     free(r);
 }
@@ -488,7 +490,9 @@ static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, str
     }
     r->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(r->write_options, 1);
-    r->get_options = rocksdb_readoptions_create();
+    for (enum kv_family f = KV_DATA; f < KV_FAMILIES; f++)
+        r->get_options[f] = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(r->get_options[KV_DATA], 0); /* block_cache.c keeps these. */
     *out = &r->kv;
     return 0;
 }

@@ -126,6 +126,13 @@ static void bury(struct store *s)
         store_stream_free(CONTAINER_OF(n, struct store_stream, node));
 }
 
+void state_flush_measure(struct store *s)
+{
+    struct kv_figures kv = {0};
+    s->kv->ops->figures(s->kv, &kv);
+    s->state_bytes = kv.state_bytes;
+}
+
 static void job_done(struct env_job *job)
 {
     struct flush *f = CONTAINER_OF(job, struct flush, job);
@@ -142,6 +149,7 @@ static void job_done(struct env_job *job)
     for (size_t i = 0; i < f->run_count; i++)
         if (!f->left[i]) segments_gone(&s->segments, &f->runs[i]);
     s->durable = f->at;
+    state_flush_measure(s);
     s->flushes++;
     s->flush = NULL;
     void (*done)(void *ctx, struct store_at at) = f->done;

@@ -11,6 +11,8 @@ NODISCARD int state_flush_start(struct store *s,
                                 void (*done)(void *ctx, struct store_at at),
                                 void *ctx);
 /* Rows of store/state/, only inside collect. */
+/* Notes the state's size on disk, which sets the distance between flushes. */
+void state_flush_measure(struct store *s);
 void state_flush_put(struct store *s, struct text key, struct text value);
 void state_flush_del(struct store *s, struct text key);
 /* Frees one whose worker has ended. */

@@ -20,6 +20,11 @@
 #include "store/subjects/upgrade.h"
 
 #define FLUSH_BYTES_DEFAULT MIB(128)
+/* A small store flushes early, which keeps the log and the memtables small. Each flush rewrites a
+ * part of the state, so the distance between flushes grows with the state's size. */
+#define FLUSH_BYTES_MIN MIB(8)
+#define FLUSH_STATE_FACTOR 8
+#define LOG_ENTRY_BYTES KIB(4) /* What an entry that is synced alone takes in the log. */
 #define BUDGET_BYTES_MIN KIB(64)
 #define TAIL_BYTES_MAX MIB(16)
 #define SEGMENT_BYTES_MAX MIB(32)
@@ -47,10 +52,10 @@ static void set_limits(struct store *s, const struct store_options *o)
     s->budget_bytes = budget;
     s->segment_bytes = segment;
     s->queue_bytes_max = tail < MIB(1) ? MIB(2) : 2 * tail;
-    /* A quarter is RocksDB's cache, the caller's; three segments are memtables. */
+    /* An eighth is RocksDB's cache, the caller's; three segments are memtables. */
     pages_init(&s->pages, budget / 2 - tail / 2);
     tail_init(&s->tail, tail);
-    block_cache_init(&s->blocks, s->kv, budget / 16);
+    block_cache_init(&s->blocks, s->kv, budget / 16 * 3);
 }
 
 /* The largest block number in KV_DATA; 0: none. */
@@ -95,6 +100,7 @@ static int load(struct store *s)
     if (rc != 0) return rc;
     s->at = s->durable = (struct store_at){.index = m.index, .term = m.term};
     s->hash_seed = m.hash_seed;
+    state_flush_measure(s);
     s->block_next = m.block_next;
     rc = segments_load(&s->segments, s->kv, m.segment_next, m.block_next);
     if (rc != 0) return rc;
@@ -236,7 +242,11 @@ static bool is_dirty(const struct store *s)
 bool store_flush_due(const struct store *s)
 {
     if (s->flush != NULL) return false;
-    if (s->log_at - s->flushed_at >= s->flush_bytes) return true;
+    uint64_t bytes = s->log_at - s->flushed_at;
+    if (bytes >= s->flush_bytes) return true;
+    uint64_t log = bytes + (s->at.index - s->durable.index) * LOG_ENTRY_BYTES;
+    if (log >= FLUSH_BYTES_MIN + FLUSH_STATE_FACTOR * (s->state_bytes + s->pages.dirty_bytes))
+        return true;
     if (pages_flush_due(&s->pages)) return true;
     return is_dirty(s) && env_mono(s->env).ns - s->applied_when.ns >= IDLE_NS;
 }

@@ -9,6 +9,9 @@
 #include "store/subjects/summary.h"
 #include "store/subjects/upgrade.h"
 
+#define SMALL_SEGMENT_BYTES MIB(8)
+#define SEGMENTS_WANTED 256
+
 static struct store_stream *make(struct store *s, uint32_t account, uint32_t stream)
 {
     struct store_stream *ss = check_alloc(sizeof *ss);
@@ -123,13 +126,21 @@ struct leaf_entry store_stream_entry(const struct tail_block *b)
     return e;
 }
 
+/* A segment is in memory until it is complete. So a small store has small ones, and a large store
+ * has few files. */
+static uint64_t segment_size(const struct store *s)
+{
+    uint64_t bytes = SMALL_SEGMENT_BYTES + s->segments.live_bytes / SEGMENTS_WANTED;
+    return bytes < s->segment_bytes ? bytes : s->segment_bytes;
+}
+
 uint64_t store_stream_queue(struct store *s, struct tail_block *b)
 {
     uint64_t number = s->block_next++;
     segments_add(&s->segments, number, b->live_bytes);
     tail_seal(&s->tail, b, number);
     s->segment_fill += b->size;
-    if (s->segment_fill >= s->segment_bytes) {
+    if (s->segment_fill >= segment_size(s)) {
         b->cut = true;
         segments_cut(&s->segments, s->block_next);
         s->segment_fill = 0;

@@ -30,6 +30,7 @@ struct store {
     struct mono applied_when;
     uint64_t log_at;     /* bytes applied since open: ages what refers to entries */
     uint64_t flushed_at; /* log_at of the last state flush */
+    uint64_t state_bytes; /* On disk, as of the last state flush. */
     uint64_t hash_seed;
     uint64_t block_next;
     uint64_t segment_fill; /* bytes sealed into the open segment */

@@ -289,7 +289,7 @@ static int open_state(struct node *n, const char *data_dir)
 {
     struct kv *kv = NULL;
     uint64_t budget = n->o.budget_bytes;
-    int rc = n->o.kv_open(n->o.kv_ctx, n->o.env, data_dir, budget / 4, &kv);
+    int rc = n->o.kv_open(n->o.kv_ctx, n->o.env, data_dir, budget / 8, &kv);
     if (rc == E_BUSY) {
         LOG_CODE(ERR, LOG_START,
                  "The store in %s is in use by another process. Stop that process, or choose "

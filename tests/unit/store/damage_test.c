@@ -477,7 +477,8 @@ static void how_old_a_stream_is_its_map_tells(void **state)
 static void assert_none_held(const struct node *n)
 {
     assert_int_not_equal(n->store->blocks.bytes, 0);
-    assert_int_equal(n->store->blocks.unused_bytes, n->store->blocks.bytes);
+    const struct block_cache *blocks = &n->store->blocks;
+    assert_int_equal(blocks->unused_bytes + blocks->passed_bytes, blocks->bytes);
 }
 
 /* There are thousands of streams, and little memory. */

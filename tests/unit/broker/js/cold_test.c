@@ -150,7 +150,7 @@ static void a_consumer_that_nobody_asks_keeps_no_block(void **test)
     assert_string_equal(in.all, "1\n");
     world_wait(2 * NS_PER_S);
     assert_int_not_equal(blocks->bytes, 0);
-    assert_int_equal(blocks->unused_bytes, blocks->bytes);
+    assert_int_equal(blocks->unused_bytes + blocks->passed_bytes, blocks->bytes);
     inbox_close(&in);
 }
 
