@@ -43,6 +43,7 @@ struct conn {
     struct text parsed; /* from the operation that is being done on; NULL: none is */
     bool stalled; /* it filled somebody's queue in this turn */
     node_id full; /* that of a peer, which must get emptier before it is read on; 0: none */
+    uint64_t crowd_round, crowd_bytes; /* What it added in that round of listener.releases. */
     /* out */
     struct outq out;
     bool blocked;                /* the kernel took less than all; drained will tell */
@@ -99,6 +100,8 @@ void conn_end(struct conn *c, enum proto_error error, enum close_reason reason);
 /* All that is pending goes to the kernel, as far as it takes it. */
 void conn_flush(struct conn *c);
 void conn_send_info(struct conn *c);
+/* It added so many bytes to a long queue for the log. After a few it waits for listener_hold. */
+void conn_crowding(struct conn *c, size_t bytes);
 /* -ERR '<text>', the connection goes on. */
 void conn_error(struct conn *c, const char *text);
 /* An error line in the log about this client; too many in one second are only counted. */

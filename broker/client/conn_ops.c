@@ -9,6 +9,8 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
+#define CROWD_BYTES KIB(16) /* What a client may add to a long queue before it waits. */
+
 static void conn_ok(struct conn *c)
 {
     if (c->verbose) conn_send(c, TEXT("+OK\r\n"));
@@ -74,6 +76,14 @@ static void conn_hold(struct conn *c)
 {
     c->paused = true;
     if (!list_linked(&c->in_held)) list_push_back(&c->listener->held, &c->in_held);
+}
+
+void conn_crowding(struct conn *c, size_t bytes)
+{
+    if (c->crowd_round != c->listener->releases) c->crowd_bytes = 0;
+    c->crowd_round = c->listener->releases;
+    c->crowd_bytes += bytes;
+    if (c->crowd_bytes > CROWD_BYTES && c->state < CONN_ENDING) conn_hold(c);
 }
 
 static void op_pub_nobody(struct conn *c, const struct message *m)

@@ -128,10 +128,17 @@ void listener_free(struct listener *l)
 void listener_hold(struct listener *l, bool hold)
 {
     l->hold = hold;
+    if (hold) return;
+    l->releases++;
+    /* A resumed connection may be held again at once, and then waits for the next call. */
+    struct list waiting;
     struct list_node *at;
-    while (!l->hold && (at = list_pop_front(&l->held)) != NULL) {
+    list_init(&waiting);
+    list_splice(&waiting, &l->held);
+    while (!l->hold && (at = list_pop_front(&waiting)) != NULL)
         conn_resume(CONTAINER_OF(at, struct conn, in_held));
-    }
+    list_splice(&waiting, &l->held);
+    list_splice(&l->held, &waiting);
 }
 
 void listener_tell_info(struct listener *l)

@@ -70,6 +70,7 @@ struct listener {
         uint64_t second, count, swallowed;
     } complaints;               /* conn_complain */
     struct list held;           /* conn.in_held */
+    uint64_t releases;          /* How often those were let go. */
     struct closed_conn *closed; /* a ring once it is full; closed_next: the oldest */
     size_t closed_next, closed_count, closed_room, closed_max;
     void (*empty)(void *ctx); /* the last connection went; NULL: nobody asks */

@@ -1,6 +1,6 @@
 /* bystander.c - what clients of nodes without JetStream send to ours. They are served like clients
  * of this node, but for one thing: those are held back while too much is on its way into the log
- * (publish.c), and nobody can hold back these. Above a second budget they are refused. */
+ * (pressure.c), and nobody can hold back these. Above a second budget they are refused. */
 #include "broker/js/engine.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "store/base/logger.h"

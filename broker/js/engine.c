@@ -40,6 +40,7 @@
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"
+#include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/republish.h"
 #include "broker/js/stream/schedule.h"
@@ -102,7 +103,7 @@ static void engine_turn(struct env_defer *d)
     if (e->more_reads) engine_read_more(e);
     engine_read_turn(e);
     if (e->expiry_dirty) clockwork_arm(e);
-    publish_pressure(e);
+    pressure_update(e);
 }
 
 /* ---- streams ---- */
@@ -260,7 +261,8 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     struct js_stream *js = s->engine;
     if (e->leads) e->expiry_dirty = true;
     if (js->copied) copy_wake(e);
-    if (e->pressed) engine_wake(e);
+    e->dry_ticks = 0;
+    if (e->pressed || e->crowded) engine_wake(e);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);
     if (e->expiry_dirty) engine_wake(e);
 }
@@ -392,6 +394,7 @@ static void tick_timer(struct env_timer *t)
     if (e->leads && state_level(e->o.state) >= LEVEL_STORAGE_LIMITS)
         engine_accounts_storage_limits(e);
     reply_rescue_tick(e);
+    pressure_tick(e);
     engine_frames_tick(e);
     LIST_FOREACH (s, &e->streams) {
         struct js_stream *js = CONTAINER_OF(s, struct js_stream, node);

@@ -26,8 +26,10 @@ struct engine_options {
         int64_t ack_pending, request_batch, duplicates_ns; /* of consumers and streams; 0: none */
         int64_t default_consumers; /* for a stream where it and its account set no limit; 0: none */
     } limits;
-    /* Hold client publishers back (true) or let them go: proposals outstanding are over budget. */
+    /* Hold all publishers back (true), or let all go, also those that `crowding` has held. */
     void (*pressure)(void *ctx, bool hold);
+    /* This message joins a long queue for the log. Its client may be held if it sends many. */
+    void (*crowding)(void *ctx, const struct message *m);
     /* May this client publish there (or, hears, subscribe)? Asked of subjects that a message names
      * beside its own. NULL: anybody may. */
     bool (*allowed)(void *ctx, const struct conn *from, struct text subject, bool hears);

@@ -241,6 +241,8 @@ struct engine {
     uint64_t ahead_epoch;
     bool ahead_known;  /* how many publishes are proposed and not applied */
     struct list again; /* consumers that ran out of their budget: next turn */
+    bool crowded;  /* Busy publishers are held (pressure.c). */
+    unsigned dry_ticks; /* Since a message was last stored. */
     bool started, leads, pressed, more_armed, expiry_dirty;
     struct {
         uint64_t count; /* messages, since: */

@@ -14,6 +14,7 @@
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
+#include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
@@ -291,7 +292,7 @@ static void atomic_commit(struct atomic *b, const struct message *m, bool marker
     entry_put_atomic(propose_open(group, ENTRY_ATOMIC_HEAD_BYTES + b->members.bytes), &c);
     publish_close(js->engine, answer);
     atomic_free(b);
-    publish_pressure(js->engine);
+    pressure_update(js->engine);
 }
 
 void atomic_deliver(struct js_stream *js, const struct message *m, struct publish_headers *h)

@@ -11,6 +11,7 @@
 #include "broker/js/codec/duration.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/fast.h"
+#include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
@@ -357,7 +358,7 @@ static void fast_done(struct proposal *p, const void *result)
         if (goes_on) b->stored = seq;
     }
     if (goes_on) fast_go_on(b);
-    publish_pressure(e);
+    pressure_update(e);
     engine_drop(e);
 }
 
@@ -480,5 +481,5 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
         fast_ping(b, place.seq);
     else
         fast_take(b, m, h, &place);
-    publish_pressure(e);
+    pressure_update(e);
 }

@@ -17,6 +17,7 @@
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/fast.h"
+#include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "broker/js/stream/schedule.h"
@@ -400,7 +401,7 @@ static bool publish_take(struct js_stream *js, const struct message *m)
         return true;
     }
     publish_propose(js, m, &h);
-    publish_pressure(js->engine);
+    pressure_published(js->engine, m);
     return true;
 }
 
@@ -419,15 +420,4 @@ void publish_disk_full(struct engine *e, bool full)
 {
     e->disk_full = full;
     if (!full) copy_wake(e);
-}
-
-/* Publishers are held above the budget and let go at half of it. */
-void publish_pressure(struct engine *e)
-{
-    if (e->o.pressure == NULL) return;
-    uint64_t bytes = propose_outstanding(e->o.group) + e->fast_bytes;
-    bool hold = e->pressed ? bytes > JS_PRESSURE_BYTES / 2 : bytes > JS_PRESSURE_BYTES;
-    if (hold == e->pressed) return;
-    e->pressed = hold;
-    e->o.pressure(e->o.ctx, hold);
 }

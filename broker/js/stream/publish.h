@@ -6,7 +6,6 @@
 
 bool publish_deliver(struct sub *s, const struct message *m);
 void publish_pool_free(struct engine *e);
-void publish_pressure(struct engine *e);
 #define PUBLISH_DETAIL_BYTES 80
 /* What can be refused without the state; 0: fine. detail: room for what the error's text takes. */
 int publish_refused(struct js_stream *js,

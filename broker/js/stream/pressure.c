@@ -1,0 +1,32 @@
+#include "broker/js/stream/pressure.h"
+
+#define CROWDED_BYTES MIB(2)
+#define DRY_TICKS 2 /* So many ticks without a stored message mean that the log is stuck. */
+
+void pressure_update(struct engine *e)
+{
+    if (e->o.pressure == NULL) return;
+    uint64_t queued = propose_outstanding(e->o.group);
+    uint64_t all = queued + e->fast_bytes;
+    bool pressed = all > (e->pressed ? JS_PRESSURE_BYTES / 2 : JS_PRESSURE_BYTES);
+    bool crowded = queued > (e->crowded ? CROWDED_BYTES / 4 * 3 : CROWDED_BYTES);
+    if (e->dry_ticks >= DRY_TICKS) crowded = false;
+    bool changed = pressed != e->pressed || (!pressed && e->crowded && !crowded);
+    e->pressed = pressed;
+    e->crowded = crowded;
+    if (changed) e->o.pressure(e->o.ctx, pressed);
+}
+
+void pressure_published(struct engine *e, const struct message *m)
+{
+    pressure_update(e);
+    if (e->crowded && m->from != NULL) e->o.crowding(e->o.ctx, m);
+}
+
+void pressure_tick(struct engine *e)
+{
+    bool waiting = propose_outstanding(e->o.group) > CROWDED_BYTES / 2;
+    if (!waiting) e->dry_ticks = 0;
+    if (waiting && e->dry_ticks < DRY_TICKS) e->dry_ticks++;
+    pressure_update(e);
+}

@@ -1,0 +1,16 @@
+/* pressure.h - holds publishers back when they send faster than the cluster stores.
+ *
+ * All requests share one log, so each byte that waits for it delays every later request. Once a
+ * little more waits than keeps the disks busy, the node stops reading from the clients that send
+ * much; their surplus stays in their sockets, and other clients pass it. While nothing is stored,
+ * as without a leader, it reads on until JS_PRESSURE_BYTES, and then holds every publisher.
+ * Thread: loop. */
+#pragma once
+
+#include "broker/js/common/js.h"
+
+/* Call after proposing a client's message. */
+void pressure_published(struct engine *e, const struct message *m);
+/* Call when the bytes that wait may have changed. */
+void pressure_update(struct engine *e);
+void pressure_tick(struct engine *e);
