@@ -23,6 +23,9 @@
  * takes 150 bytes of memory, here and in the core. */
 #define CALM_BYTES MIB(4)
 #define CALM_ENTRIES 512u
+/* A follower may lag this much even when the disk fills: it would have no room for a checkpoint. */
+#define LAG_BYTES MIB(32)
+#define LAG_ENTRIES 32768u
 
 static log_index entries_of(const struct group *g)
 {
@@ -113,6 +116,15 @@ static bool too_long_for_followers(const struct group *g)
     return bytes > backlog && (bytes - backlog) / 3 > g->o.log_bytes_max;
 }
 
+static bool too_long_for_the_disk(const struct group *g)
+{
+    uint64_t bytes = log_total_bytes(g->log);
+    log_index entries = entries_of(g);
+    bool is_short = bytes <= LAG_BYTES && bytes <= g->o.log_bytes_max && entries <= LAG_ENTRIES &&
+                    entries <= g->o.log_bytes_max / LOG_PAGE_BYTES;
+    return !is_short && disk_fills(g);
+}
+
 /* A follower that lives and is behind keeps what it needs, and so does one that fetches a
  * checkpoint, from that on; as long as that is not out of proportion. One slow follower must not
  * fill the disks of those who lead it, one after the other. Who is behind the log's begin is helped
@@ -120,7 +132,7 @@ static bool too_long_for_followers(const struct group *g)
  * be all that is left to acknowledge anything. */
 static log_index pinned(const struct group *g, log_index keep)
 {
-    if (disk_fills(g)) return keep;
+    if (too_long_for_the_disk(g)) return keep;
     if (catchup_pin(g) == 0 && too_long_for_followers(g)) return keep;
     if (entries_of(g) > LIMIT_LOG_ENTRIES) return keep;
     log_index pin = catchup_pin(g); /* that entry itself stays: a leader probes with it as prev */

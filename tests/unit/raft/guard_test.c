@@ -423,6 +423,29 @@ static void slow_follower_keeps_no_log_on_a_disk_that_is_nearly_full(void **stat
     w->env->ops = real;
 }
 
+/* A healthy group keeps far fewer entries, but a checkpoint would not fit on the follower's disk. */
+static void a_brief_lag_keeps_the_log_on_a_disk_that_is_nearly_full(void **state)
+{
+    struct raft_world *w = *state;
+    raft_world_close(w);
+    w->log_bytes_max = MIB(256);
+    raft_world_open(w, 3);
+    w->watched = settled(w);
+    disk_hangs(w, w->watched == 1 ? 2 : 1);
+    const struct env_ops *real = w->env->ops;
+    struct env_ops ops = *real;
+    ops.disk_space = nearly_full;
+    w->env->ops = &ops;
+    struct group *g = w->n[w->watched].group;
+    for (proposed = w->n[w->watched].acked; group_applied(g) < 600;) {
+        raft_world_propose_many(w, w->watched, 1);
+        proposed++;
+        raft_world_wait(w, all_acked, "acknowledged");
+    }
+    assert_true(fill_log(w, 2) <= 2);
+    w->env->ops = real;
+}
+
 /* Its machine is dead, and nobody knows yet: the log must not be cut to what suffices while all are
  * here in the moment before its link ends. */
 static void silent_follower_keeps_the_log_as_long_as_it_has_a_link(void **state)
@@ -612,6 +635,8 @@ int main(void)
             leader_whose_disk_hangs_falls_silent_when_nobody_takes_over, three, end),
         cmocka_unit_test_setup_teardown(
             slow_follower_keeps_no_log_on_a_disk_that_is_nearly_full, three, end),
+        cmocka_unit_test_setup_teardown(
+            a_brief_lag_keeps_the_log_on_a_disk_that_is_nearly_full, three, end),
         cmocka_unit_test_setup_teardown(silent_follower_keeps_the_log_as_long_as_it_has_a_link,
                                         three, end),
         cmocka_unit_test_setup_teardown(who_comes_back_finds_its_log_at_followers_too, three, end),
