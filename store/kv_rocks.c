@@ -78,6 +78,64 @@ static bool must_read_again(const struct rocks *r, char **text)
     return true;
 }
 
+/* Reads a family from `first` to `last`, or all of it if those are NULL, including deleted keys. */
+static int read_through(struct rocks *r, enum kv_family family, struct text first, struct text last)
+{
+    char *error = NULL;
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_ignore_range_deletions(options, 1);
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(r->db, options, r->family[family]);
+    for (rocksdb_iter_seek(it, first.at, first.bytes); rocksdb_iter_valid(it);
+         rocksdb_iter_next(it)) {
+        size_t bytes = 0;
+        const char *key = rocksdb_iter_key(it, &bytes);
+        if (last.at != NULL && memcmp(key, last.at, bytes < last.bytes ? bytes : last.bytes) > 0)
+            break;
+    }
+    rocksdb_iter_get_error(it, &error);
+    rocksdb_iter_destroy(it);
+    rocksdb_readoptions_destroy(options);
+    return take_error(r, error, "second read");
+}
+
+/* Reads the table that a status names, or else the whole state, past all caches. */
+static int read_suspect_again(const struct rocks *r, const char *status)
+{
+    struct kv *second = NULL;
+    enum kv_family family = KV_STATE;
+    struct text first = {0};
+    struct text last = {0};
+    rocks_error_uncache(r->dir, status);
+    int rc = kv_rocks_open_read_only(r->dir, 0, &second);
+    if (rc != 0) return rc;
+    const rocksdb_livefiles_t *list = rocksdb_livefiles(r->db);
+    for (int i = 0; i < rocksdb_livefiles_count(list); i++) {
+        if (strstr(status, rocksdb_livefiles_name(list, i)) == NULL) continue;
+        bool data = strcmp(rocksdb_livefiles_column_family_name(list, i), "default") == 0;
+        family = data ? KV_DATA : KV_STATE;
+        first.at = rocksdb_livefiles_smallestkey(list, i, &first.bytes);
+        last.at = rocksdb_livefiles_largestkey(list, i, &last.bytes);
+    }
+    rc = read_through(self(second), family, first, last);
+    rocksdb_livefiles_destroy(list);
+    second->ops->close(second);
+    return rc;
+}
+
+/* As take_error, for calls that change the database. They repeat the status of a failed flush or
+ * compaction, which has read its input only once and cannot be retried. */
+static int take_write_error(const struct rocks *r, char *text, const char *what)
+{
+    bool suspect = text != NULL && rocks_error_code(r->dir, text) == E_CORRUPT;
+    if (!suspect || read_suspect_again(r, text) == E_CORRUPT) return take_error(r, text, what);
+    LOG_CODE(ERR, LOG_DISK,
+             "RocksDB %s failed, but a second read found no corruption, so the data stays as it "
+             "is. Check the disk and the memory. The first read reported: %s",
+             what, text);
+    rocksdb_free(text);
+    return E_IO;
+}
+
 static int rocks_get(struct kv *kv, enum kv_family family, struct text key, struct kv_pin *out)
 {
     struct rocks *r = self(kv);
@@ -145,7 +203,7 @@ static int rocks_write(struct kv *kv, struct kv_batch *b)
     struct rocks *r = self(kv);
     char *error = NULL;
     rocksdb_write(r->db, r->write_options, b->batch, &error);
-    return take_error(r, error, "write");
+    return take_write_error(r, error, "write");
 }
 
 static uint64_t figure(struct rocks *r, enum kv_family family, const char *name)
@@ -173,7 +231,7 @@ static int rocks_flush(struct kv *kv, enum kv_family family, bool wait)
     rocksdb_flushoptions_set_wait(options, wait);
     rocksdb_flush_cf(r->db, options, r->family[family], &error);
     rocksdb_flushoptions_destroy(options);
-    return take_error(r, error, "flush");
+    return take_write_error(r, error, "flush");
 }
 
 static struct kv_iter *rocks_iter_new(struct kv *kv, enum kv_family family, bool bulk)
@@ -267,7 +325,7 @@ static int rocks_delete_files(struct kv *kv, struct text first, struct text last
     char *error = NULL;
     rocksdb_delete_file_in_range_cf(r->db, r->family[KV_DATA], first.at, first.bytes, last.at,
                                     last.bytes, &error);
-    return take_error(r, error, "delete files");
+    return take_write_error(r, error, "delete files");
 }
 
 static void
@@ -295,7 +353,7 @@ static int rocks_checkpoint(struct kv *kv, const char *dir)
     /* UINT64_MAX: never waits for a flush of its own making; the caller has just flushed. */
     rocksdb_checkpoint_create(checkpoint, dir, UINT64_MAX, &error);
     rocksdb_checkpoint_object_destroy(checkpoint);
-    return take_error(r, error, "checkpoint");
+    return take_write_error(r, error, "checkpoint");
 }
 
 static void rocks_figures(struct kv *kv, struct kv_figures *out)
