@@ -70,6 +70,7 @@ static bool fails(enum call call, const char *path)
     if (__sync_sub_and_fetch(&control->skip, 1) >= 0) return false;
     if (__sync_sub_and_fetch(&control->count, 1) < 0) return false;
     __sync_add_and_fetch(&control->failed, 1);
+    if (control->number == EINTR) usleep(10000); /* Callers retry at once, for minutes. */
     errno = control->number;
     return true;
 }
