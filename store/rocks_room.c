@@ -13,6 +13,7 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -20,12 +21,28 @@
 
 #include "store/base/limits.h"
 #include "store/base/logger.h"
+#include "store/base/reserve_file.h"
 
 #define AGAIN_NS (50 * (long)NS_PER_MS)
 #define TELL_FIRST 20 /* tries: a second; a node that starts is silent until then */
 #define TELL_EVERY 200
+#define PATH_BYTES 4096
 
 static atomic_bool ending;
+static struct env *_Atomic reserve_env; /* NULL: there is no reserve. */
+static char reserve_dir[PATH_BYTES];
+
+void rocks_room_use_reserve(struct env *env, const char *log_dir)
+{
+    if (env != NULL) (void)snprintf(reserve_dir, sizeof reserve_dir, "%s", log_dir);
+    atomic_store(&reserve_env, env);
+}
+
+static bool take_reserve(uint64_t bytes)
+{
+    struct env *env = atomic_load(&reserve_env);
+    return env != NULL && reserve_file_take(env, reserve_dir, bytes);
+}
 
 void rocks_room_end(void)
 {
@@ -35,15 +52,16 @@ void rocks_room_end(void)
 static long with_room(long call, long fd, const void *at, long a, long b)
 {
     const struct timespec pause = {.tv_nsec = AGAIN_NS};
-    for (unsigned tries = 1;; tries++) {
+    for (unsigned tries = 0;;) {
         long result = syscall(call, fd, at, a, b);
         if (result >= 0 || (errno != ENOSPC && errno != EDQUOT)) return result;
+        if (take_reserve(call == SYS_openat ? 0 : (uint64_t)a)) continue;
         if (atomic_load(&ending)) {
             LOG(INF, "Disk full during shutdown; skipping the final flush. The next start replays "
                      "the changes from the Raft log");
             _exit(EXIT_SUCCESS);
         }
-        if (tries % TELL_EVERY == TELL_FIRST)
+        if (++tries % TELL_EVERY == TELL_FIRST)
             LOG_CODE(ERR, LOG_DISK_FULL,
                      "The disk is full, and the store's writes wait. Free some space or grow the "
                      "volume");

@@ -21,6 +21,7 @@
 #define RESERVE_SHARE 20      /* of the disk; at most RESERVE_MAX */
 #define RESERVE_SMALL_SHARE 8 /* of a disk below 1 GiB */
 #define RESERVE_MAX GIB(5)
+#define EXHAUSTED_BYTES MIB(16) /* The log's largest segment. */
 
 struct heard {
     node_id id;
@@ -53,8 +54,8 @@ static void look(struct disk_watch *d)
     uint64_t left = 0, unwritten = d->o.unwritten(d->o.ctx);
     bool *low = &d->troubles[DISK_LOW].here;
     d->troubles[DISK_HANGS].here = d->o.writing(d->o.ctx) > HANGS_NS;
-    bool log_works = d->o.log_writing != NULL && d->o.log_writing(d->o.ctx) <= HANGS_NS;
-    d->troubles[DISK_ONLY_STORE_HANGS].here = d->troubles[DISK_HANGS].here && log_works;
+    bool log_is_quick = d->o.log_writing != NULL && d->o.log_writing(d->o.ctx) <= HANGS_NS;
+    d->troubles[DISK_ONLY_STORE_HANGS].here = d->troubles[DISK_HANGS].here && log_is_quick;
     d->troubles[DISK_LOG_FULL].here = d->o.log_full(d->o.ctx);
     int rc = d->o.env->ops->disk_space(d->o.env, d->o.dir, &d->total, &left);
     if (rc != 0) return; /* as it was */
@@ -62,6 +63,7 @@ static void look(struct disk_watch *d)
     uint64_t mark = reserve(d), back = mark + mark / 4;
     *low = d->left < (*low ? back : mark);
     d->critical = d->left < mark / 4;
+    d->troubles[DISK_EXHAUSTED].here = left < mark / 4 && left < EXHAUSTED_BYTES;
     if (d->o.measured != NULL) d->o.measured(d->o.ctx, d->total, left, mark);
 }
 
@@ -156,15 +158,33 @@ node_id disk_watch_healthy_voter(const struct disk_watch *d)
     return 0;
 }
 
+static bool log_works(const struct disk_watch *d, node_id id)
+{
+    return !has(d, DISK_HANGS, id) || has(d, DISK_ONLY_STORE_HANGS, id);
+}
+
+/* Logs on full disks do not run out at the same entry. If the others wrote on until theirs were
+ * full too, the first voter would have no page left for a vote, and the loss of the leader would
+ * stop reads. A voter whose log has already stopped gains nothing from a pause. */
+static bool a_voter_needs_its_last_pages(const struct disk_watch *d)
+{
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members));
+    for (const struct group_member *m = members; m < members + count; m++) {
+        if (m->voter && !m->away && has(d, DISK_LOG_FULL, m->id) && log_works(d, m->id))
+            return majority_has(d, DISK_EXHAUSTED);
+    }
+    return false;
+}
+
 /* A commit needs a majority of logs, but serving clients needs only one store. */
 static bool another_can_serve(const struct disk_watch *d)
 {
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members)), voters = 0, logs = 0;
     for (const struct group_member *m = members; m < members + count; m++) {
-        bool log_works = !has(d, DISK_HANGS, m->id) || has(d, DISK_ONLY_STORE_HANGS, m->id);
         voters += m->voter;
-        logs += m->voter && !m->away && log_works;
+        logs += m->voter && !m->away && log_works(d, m->id);
     }
     return logs > voters / 2 && disk_watch_healthy_voter(d) != 0;
 }
@@ -184,12 +204,12 @@ static bool must_go(const struct disk_watch *d, bool full)
 
 static void decide_pause(struct disk_watch *d)
 {
-    bool paused = majority_has(d, DISK_LOG_FULL);
+    bool paused = majority_has(d, DISK_LOG_FULL) || a_voter_needs_its_last_pages(d);
     if (paused == d->paused) return;
     d->paused = paused;
     if (paused)
         LOG_CODE(ERR, LOG_DISK_FULL,
-                 "On a majority of the nodes no disk space is left for the Raft log. Acks and "
+                 "On too many nodes no disk space is left for the Raft log. Acks and "
                  "deletes wait too; reads continue. Free some space or grow the volumes");
     d->o.pause(d->o.ctx, paused);
 }

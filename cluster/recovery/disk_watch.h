@@ -4,9 +4,11 @@
  *             store, what is set aside, and anybody else's files all count
  *   low       free is below the reserve: publishes should stop
  *   critical  below a quarter of it: what is written may soon have to wait for room
+ *   exhausted next to nothing is free: the log can grow only by its reserve (reserve.h)
  *   hangs     a write that somebody waits for takes seconds, as with storage behind a network
  *   log full  the Raft log can't grow, and is about to use up what it has. When that is so on most
- *             nodes all writes wait: the rest is kept for elections, since reads need a leader
+ *             nodes, or on one while most are exhausted, all writes wait: the rest is kept for
+ *             elections, since reads need a leader
  *
  * Nodes tell each other of all but `critical` (FRAME_DISK, on the control lane: u8 disk_trouble,
  * u8 whether it is so), and each refuses publishes when those who are not low are no majority of the
@@ -26,6 +28,7 @@ enum disk_trouble {
     DISK_HANGS,
     DISK_LOG_FULL,
     DISK_ONLY_STORE_HANGS, /* Said with DISK_HANGS: the log is still written. */
+    DISK_EXHAUSTED,
     DISK_TROUBLES
 };
 

@@ -1,105 +1,92 @@
 /* reserve.c - see reserve.h. */
 #include "cluster/recovery/reserve.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "store/base/err.h"
+#include "store/base/limits.h"
 #include "store/base/logger.h"
+#include "store/base/reserve_file.h"
+#include "store/rocks_room.h"
 
-#define BYTES_MAX MIB(32) /* A segment of the log and a small state flush. */
+#define BYTES_MAX MIB(16)
+#define LOG_SHARE_32NDS 17 /* A little more than half, so that whole segments fit. */
 #define START_BYTES MIB(4)
-#define RETRY_NS (60 * NS_PER_S)
-#define PATH_BYTES 1700
-
-enum reserve_state { RESERVE_UNKNOWN, RESERVE_HELD, RESERVE_RELEASED };
+/* The disk may have been full between two measurements, so the files are also checked this often.
+ */
+#define REFILL_NS (60 * NS_PER_S)
 
 struct reserve {
     struct env *env;
-    char path[PATH_BYTES];
-    enum reserve_state state;
-    struct mono retry; /* After a failure, the next attempt to allocate. */
+    char *dir;
+    struct mono refill_due;
+    bool warned;
     struct env_worker *worker;
     struct env_job job;
     bool busy;
-    uint64_t bytes; /* For the job: the size to allocate; 0 to delete the file. */
-    int rc;
+    uint64_t bytes; /* For the job: the size of both files together. */
 };
 
-static void job_run(struct env_job *job)
+/* After a failure, the next refill tries again. */
+static void refill_run(struct env_job *job)
 {
     struct reserve *r = CONTAINER_OF(job, struct reserve, job);
-    const struct env_ops *ops = r->env->ops;
-    struct env_file *file = NULL;
-    if (r->bytes == 0) {
-        r->rc = ops->unlink(r->env, r->path);
-        return;
-    }
-    r->rc = ops->file_open(r->env, r->path, ENV_WRITE | ENV_CREATE, &file);
-    if (r->rc == 0) r->rc = ops->file_allocate(file, r->bytes);
-    ops->file_close(file);
+    uint64_t log_bytes = r->bytes / 32 * LOG_SHARE_32NDS;
+    if (reserve_file_fill(r->env, r->dir, RESERVE_FILE_LOG, log_bytes) != 0) return;
+    (void)!reserve_file_fill(r->env, r->dir, RESERVE_FILE_STORE, r->bytes - log_bytes);
 }
 
-static void job_done(struct env_job *job)
+static void refill_done(struct env_job *job)
 {
-    struct reserve *r = CONTAINER_OF(job, struct reserve, job);
-    r->busy = false;
-    if (r->rc != 0 && r->rc != E_NOTFOUND) {
-        r->state = RESERVE_UNKNOWN;
-        r->retry.ns = env_mono(r->env).ns + RETRY_NS;
-        return;
-    }
-    r->state = r->bytes == 0 ? RESERVE_RELEASED : RESERVE_HELD;
-    if (r->bytes != 0 || r->rc != 0) return;
-    LOG_CODE(WRN, LOG_DISK_FULL,
-             "The disk is full. Released %s, so that elections, acks and deletes continue; free "
-             "some space or grow the volume",
-             r->path);
+    CONTAINER_OF(job, struct reserve, job)->busy = false;
 }
 
-static void start(struct reserve *r, uint64_t bytes)
-{
-    r->busy = true;
-    r->bytes = bytes;
-    r->job = (struct env_job){.run = job_run, .done = job_done};
-    env_submit(r->env, r->worker, &r->job);
-}
-
-struct reserve *reserve_new(struct env *env, const char *dir)
+struct reserve *reserve_new(struct env *env, const char *log_dir)
 {
     struct reserve *r = check_alloc(sizeof *r);
     r->env = env;
-    (void)snprintf(r->path, sizeof r->path, "%s/reserve", dir);
+    r->dir = check_strdup(log_dir);
+    r->job = (struct env_job){.run = refill_run, .done = refill_done};
     r->worker = env->ops->worker_new(env, "reserve");
+    if (env->ops->file_allocate != NULL) rocks_room_use_reserve(env, log_dir);
     return r;
 }
 
 void reserve_free(struct reserve *r)
 {
     if (r == NULL) return;
+    if (r->env->ops->file_allocate != NULL) rocks_room_use_reserve(NULL, NULL);
     r->env->ops->worker_free(r->worker);
+    free(r->dir);
     free(r);
 }
 
-/* The file is at most half of the limit, so that releasing it never lets publishes in again. */
-void reserve_update(struct reserve *r, uint64_t total, uint64_t left, uint64_t limit, bool urgent)
+/* The files are at most half of the limit, so that freeing them never lets publishes in again. */
+void reserve_update(struct reserve *r, uint64_t total, uint64_t left, uint64_t limit)
 {
+    uint64_t now_ns = env_mono(r->env).ns;
     uint64_t bytes = limit < total / 8 ? limit / 2 : total / 16;
     if (bytes > BYTES_MAX) bytes = BYTES_MAX;
-    if (r->busy || bytes == 0 || r->env->ops->file_allocate == NULL) return;
-    if (urgent || left < bytes / 2) {
-        if (r->state != RESERVE_RELEASED) start(r, 0);
-    } else if (left > limit + limit / 4 + 2 * bytes) {
-        if (r->state != RESERVE_HELD && env_mono(r->env).ns >= r->retry.ns) start(r, bytes);
+    if (r->busy || bytes < 32 || r->env->ops->file_allocate == NULL) return;
+    if (left < bytes / 2 && !r->warned) {
+        r->warned = true;
+        r->refill_due.ns = 0;
+        LOG_CODE(WRN, LOG_DISK_FULL,
+                 "The disk is full. Elections, acks and deletes continue as long as the reserve "
+                 "files in %s last; free some space or grow the volume",
+                 r->dir);
     }
+    if (left <= limit + limit / 4 + 2 * bytes || now_ns < r->refill_due.ns) return;
+    r->warned = false;
+    r->refill_due.ns = now_ns + REFILL_NS;
+    r->busy = true;
+    r->bytes = bytes;
+    env_submit(r->env, r->worker, &r->job);
 }
 
-void reserve_release_for_start(struct env *env, const char *dir)
+void reserve_release_for_start(struct env *env, const char *log_dir)
 {
-    char path[PATH_BYTES];
     uint64_t total = 0;
     uint64_t left = 0;
-    if (env->ops->disk_space(env, dir, &total, &left) != 0 || left >= START_BYTES) return;
-    (void)snprintf(path, sizeof path, "%s/reserve", dir);
-    (void)env->ops->unlink(env, path);
+    if (env->ops->disk_space(env, log_dir, &total, &left) != 0 || left >= START_BYTES) return;
+    (void)reserve_file_take(env, log_dir, START_BYTES);
 }

@@ -38,7 +38,7 @@ static uint64_t log_writing(void *ctx)
 static void measured(void *ctx, uint64_t total, uint64_t left, uint64_t limit)
 {
     struct node_disk *d = ctx;
-    reserve_update(d->reserve, total, left, limit, group_log_full(d->o.group));
+    reserve_update(d->reserve, total, left, limit);
 }
 
 static bool log_is_full(void *ctx)

@@ -14,6 +14,7 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
+#include "store/base/reserve_file.h"
 
 #define OPEN_FLAGS (ENV_READ | ENV_WRITE | (BUG_LOG_SYNC_LEFT_OUT ? 0 : ENV_DIRECT))
 #define ZERO_PAGES 256u /* one write while a new file is zeroed: 1 MiB */
@@ -104,6 +105,10 @@ int segment_create(struct env *env,
     struct segment *s = segment_new(env, dir, number);
     int rc = env->ops->file_open(env, s->path, OPEN_FLAGS | ENV_CREATE | ENV_EXCL, &s->file);
     if (rc == 0) rc = fill(s, pages, sparse);
+    if (rc == E_FULL && s->file != NULL) {
+        rc = reserve_file_cover(env, dir, s->file, (uint64_t)pages * LOG_PAGE_BYTES);
+        if (rc == 0) rc = fill(s, pages, sparse);
+    }
     if (rc == 0) rc = env->ops->file_sync(s->file);
     if (rc == 0) rc = env->ops->dir_sync(env, dir);
     if (rc == E_FULL && s->file != NULL) { /* what was written of it is given back */

@@ -84,7 +84,7 @@ def test_a_full_disk_of_one_node(env):
         for _ in range(2):
             full_and_free(node, disk.folder)
         node.stop()
-        for reserve in glob.glob(f"{node.store}/jetstream/log/reserve"):  # With it, the node would start.
+        for reserve in glob.glob(f"{node.store}/jetstream/log/reserve*"):  # With them, the node would start.
             os.unlink(reserve)
         disks.fill(disk.folder)
         before = node.log().count("the store's writes wait")

@@ -249,6 +249,22 @@ static void the_log_pauses_while_most_are_full(void **state)
     assert_false(t.paused);
 }
 
+static void the_first_full_log_pauses_writes_if_most_disks_are_exhausted(void **state)
+{
+    (void)state;
+    t.voters = 3;
+    t.left = 0;
+    disk_watch_heard(t.watch, 2, DISK_LOG_FULL, true);
+    ticks(1);
+    assert_false(t.paused); /* Nodes 2 and 3 have reported no lack of space. */
+    disk_watch_heard(t.watch, 2, DISK_EXHAUSTED, true);
+    ticks(1);
+    assert_true(t.paused);
+    disk_watch_heard(t.watch, 2, DISK_HANGS, true); /* It has no page left to protect. */
+    ticks(1);
+    assert_false(t.paused);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -262,6 +278,7 @@ int main(void)
         T(a_write_that_hangs_refuses_no_publish),
         T(the_room_of_who_is_away_does_not_count),
         T(the_log_pauses_while_most_are_full),
+        T(the_first_full_log_pauses_writes_if_most_disks_are_exhausted),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
