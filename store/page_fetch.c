@@ -12,7 +12,7 @@
 #define JOB_ROWS 256
 #define PAGE_COST 16 /* A leaf, range or bucket, counted in rows. */
 
-enum request_kind { REQUEST_ROW, REQUEST_RANGE, REQUEST_BUCKET, REQUEST_LEAF };
+enum request_kind { REQUEST_ROW, REQUEST_RANGE, REQUEST_BUCKET, REQUEST_LEAF, REQUEST_STATE };
 
 struct request {
     struct list_node node;
@@ -25,7 +25,7 @@ struct request {
     int rc;
     struct subject_rows rows;
     struct leaf_read leaf;
-    struct slice bucket;
+    struct slice record; /* A bucket, or a result for the row cache. */
     char bytes[];
 };
 
@@ -46,7 +46,7 @@ static void request_free(struct request *r)
 {
     subject_rows_free(&r->rows);
     slice_release(&r->leaf.record);
-    slice_release(&r->bucket);
+    slice_release(&r->record);
     free(r);
 }
 
@@ -72,7 +72,9 @@ static int read_request(struct page_job *j, struct request *r)
     case REQUEST_RANGE:
         return subject_rows_scan(kv, r->id, r->from, r->until, &r->rows);
     case REQUEST_BUCKET:
-        return subject_buckets_read(kv, r->id, (uint32_t)r->at, &r->bucket);
+        return subject_buckets_read(kv, r->id, (uint32_t)r->at, &r->record);
+    case REQUEST_STATE:
+        return row_cache_read(kv, (struct row_query){r->from, r->until}, &r->record);
     case REQUEST_LEAF:
         break;
     }
@@ -93,8 +95,9 @@ static void job_run(struct env_job *job)
 static bool still_needed(struct store *s, const struct request *r)
 {
     struct store_stream *ss = store_stream_by_id(s, r->id);
-    if (ss == NULL) return false;
+    if (ss == NULL) return r->kind == REQUEST_STATE;
     switch (r->kind) {
+    case REQUEST_STATE:
     case REQUEST_ROW:
         return true; /* Checking costs about as much as reading twice. */
     case REQUEST_RANGE:
@@ -107,9 +110,14 @@ static bool still_needed(struct store *s, const struct request *r)
     return !block_map_resident(ss, r->at);
 }
 
-static void adopt(struct store_stream *ss, const struct request *r)
+static void adopt(struct store *s, struct request *r)
 {
+    struct store_stream *ss = store_stream_by_id(s, r->id);
+    if (r->kind != REQUEST_STATE && (ss == NULL || r->rc != 0)) return;
     switch (r->kind) {
+    case REQUEST_STATE:
+        row_cache_adopt(s, (struct row_query){r->from, r->until}, r->rc, &r->record);
+        break;
     case REQUEST_ROW:
         subject_index_adopt_row(ss, r->from, &r->rows);
         break;
@@ -117,7 +125,7 @@ static void adopt(struct store_stream *ss, const struct request *r)
         subject_index_adopt_range(ss, r->from, &r->rows);
         break;
     case REQUEST_BUCKET:
-        subject_buckets_adopt(ss, (uint32_t)r->at, r->bucket);
+        subject_buckets_adopt(ss, (uint32_t)r->at, r->record);
         break;
     case REQUEST_LEAF:
         if (!r->repeated) block_map_adopt(ss, r->at, &r->leaf);
@@ -167,8 +175,7 @@ static void job_done(struct env_job *job)
     pages_trim(&s->pages);
     for (struct list_node *n; (n = list_pop_front(&j->requests)) != NULL;) {
         struct request *r = request_of(n);
-        struct store_stream *ss = store_stream_by_id(s, r->id);
-        if (ss != NULL && r->rc == 0 && j->thaws == s->pages.thaws) adopt(ss, r);
+        if (j->thaws == s->pages.thaws) adopt(s, r);
         for_apply += r->for_apply;
         request_free(r);
     }
@@ -178,14 +185,12 @@ static void job_done(struct env_job *job)
     block_fetch_finished(s, for_apply, 0);
 }
 
-static void request(struct store_stream *ss, struct request wanted)
+static bool enqueue(struct store *s, struct request wanted)
 {
-    struct store *s = ss->store;
     struct page_fetches *all = &s->page_fetches;
-    if (all->queued >= QUEUE_MAX && (!s->fetches.for_apply || s->fetches.awaited > 0)) return;
+    if (all->queued >= QUEUE_MAX && (!s->fetches.for_apply || s->fetches.awaited > 0)) return false;
     struct request *r = check_alloc(sizeof *r + wanted.from.bytes + wanted.until.bytes);
     *r = wanted;
-    r->id = ss->id;
     r->for_apply = s->fetches.for_apply;
     r->from.at = r->bytes;
     r->until.at = r->bytes + r->from.bytes;
@@ -201,6 +206,13 @@ static void request(struct store_stream *ss, struct request wanted)
     /* A reader is idle only if the queue was empty, and this request is needed: none is dropped. */
     for (size_t i = 0; i < BLOCK_FETCH_READERS; i++)
         CHECK_EQ(dispatch(s, i), 0);
+    return true;
+}
+
+static void request(struct store_stream *ss, struct request wanted)
+{
+    wanted.id = ss->id;
+    (void)enqueue(ss->store, wanted);
 }
 
 void page_fetch_init(struct store *s)
@@ -237,4 +249,9 @@ void page_fetch_bucket(struct store_stream *ss, uint32_t bucket)
 void page_fetch_leaf(struct store_stream *ss, stream_seq seq)
 {
     request(ss, (struct request){.kind = REQUEST_LEAF, .at = seq});
+}
+
+bool page_fetch_state(struct store *s, struct row_query q)
+{
+    return enqueue(s, (struct request){.kind = REQUEST_STATE, .from = q.from, .until = q.until});
 }

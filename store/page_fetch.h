@@ -1,9 +1,10 @@
-/* page_fetch.h - reads subject rows and block map leaves on the reader threads, in batches, for
- * callers that can wait. A result is only a cache fill: the caller asks again afterwards.
- * Thread: loop. Source: store.md 7. */
+/* page_fetch.h - reads subject rows, block map leaves and rows of the state on the reader threads,
+ * in batches, for callers that can wait. A result is only a cache fill: the caller asks again
+ * afterwards. Thread: loop. Source: store.md 7. */
 #pragma once
 
 #include "store/block_fetch.h"
+#include "store/rows/row_cache.h"
 
 struct page_job;
 
@@ -21,3 +22,5 @@ void page_fetch_row(struct store_stream *ss, struct text subject);
 void page_fetch_range(struct store_stream *ss, struct text from, struct text until);
 void page_fetch_bucket(struct store_stream *ss, uint32_t bucket);
 void page_fetch_leaf(struct store_stream *ss, stream_seq seq);
+/* Reads into the row cache. Returns false if too many requests are waiting. */
+bool page_fetch_state(struct store *s, struct row_query q);

@@ -24,7 +24,7 @@
 #include "store/subjects/upgrade.h"
 
 #define GIVE_BACK_PER_FLUSH 16384 /* blocks of deleted streams: 1-2 ms of the loop */
-#define THAW_PAGES 1024           /* in one turn of the loop: about a millisecond */
+#define THAW_PAGES 256            /* In one loop iteration: 3 ms if they hold message ids. */
 #define RUNS_MAX 16               /* of files to delete at a time: an unlink of 32 MiB takes 7 ms */
 
 struct flush {
@@ -296,6 +296,15 @@ void state_flush_del(struct store *s, struct text key)
     CHECK(s->flush->collecting);
     CHECK(keys_foreign(key));
     s->kv->ops->batch_del(s->flush->batch, KV_STATE, key);
+}
+
+void state_flush_del_range(struct store *s, struct text from, struct text until)
+{
+    CHECK(s->flush != NULL);
+    CHECK(s->flush->collecting);
+    CHECK(keys_foreign(from));
+    CHECK(keys_foreign(until));
+    s->kv->ops->batch_del_range(s->flush->batch, KV_STATE, from, until);
 }
 
 void state_flush_abandon(struct store *s)

@@ -15,5 +15,6 @@ NODISCARD int state_flush_start(struct store *s,
 void state_flush_measure(struct store *s);
 void state_flush_put(struct store *s, struct text key, struct text value);
 void state_flush_del(struct store *s, struct text key);
+void state_flush_del_range(struct store *s, struct text from, struct text until);
 /* Frees one whose worker has ended. */
 void state_flush_abandon(struct store *s);

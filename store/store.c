@@ -26,6 +26,7 @@
 #define FLUSH_STATE_FACTOR 8
 #define LOG_ENTRY_BYTES KIB(4) /* What an entry that is synced alone takes in the log. */
 #define BUDGET_BYTES_MIN KIB(64)
+#define BLOCKS_BYTES_MIN KIB(192) /* A block and those that are read ahead with it. */
 #define TAIL_BYTES_MAX MIB(16)
 #define SEGMENT_BYTES_MAX MIB(32)
 #define SEGMENT_BYTES_MIN KIB(256)
@@ -55,7 +56,8 @@ static void set_limits(struct store *s, const struct store_options *o)
     /* An eighth is RocksDB's cache, the caller's; three segments are memtables. */
     pages_init(&s->pages, budget / 2 - tail / 2);
     tail_init(&s->tail, tail);
-    block_cache_init(&s->blocks, s->kv, budget / 16 * 3);
+    uint64_t blocks = budget / 16 * 3;
+    block_cache_init(&s->blocks, s->kv, blocks < BLOCKS_BYTES_MIN ? BLOCKS_BYTES_MIN : blocks);
 }
 
 /* The largest block number in KV_DATA; 0: none. */
@@ -134,6 +136,7 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     list_init(&s->writing);
     list_init(&s->old_streams);
     page_fetch_init(s);
+    row_cache_init(&s->rows);
     damage_init(&s->damages);
     set_limits(s, o);
     s->worker = s->env->ops->worker_new(s->env, "store");
@@ -176,6 +179,7 @@ void store_close(struct store *s)
     s->env->ops->worker_free(s->worker);
     block_fetch_close(s);
     page_fetch_close(s);
+    row_cache_close(&s->rows);
     upgrade_abandon(s);
     cleaner_abandon(s);
     checkpoint_abandon(s);
@@ -197,21 +201,6 @@ void store_close(struct store *s)
     free(s);
 }
 
-int store_rows(struct store *s, struct text prefix, struct store_row_visitor v)
-{
-    const struct kv_ops *ops = s->kv->ops;
-    struct kv_iter *it = ops->iter_new(s->kv, KV_STATE, true);
-    for (ops->iter_seek(it, prefix); ops->iter_valid(it); ops->iter_next(it)) {
-        struct text key = ops->iter_key(it);
-        struct text start = {.at = key.at, .bytes = prefix.bytes};
-        if (key.bytes < prefix.bytes || !text_equal(start, prefix)) break;
-        v.row(v.ctx, key, ops->iter_value(it));
-    }
-    int rc = ops->iter_error(it);
-    ops->iter_free(it);
-    return rc;
-}
-
 /* ---- flush ---- */
 
 int store_flush(struct store *s,
@@ -231,6 +220,11 @@ void store_put(struct store *s, struct text key, struct text value)
 void store_del(struct store *s, struct text key)
 {
     state_flush_del(s, key);
+}
+
+void store_del_range(struct store *s, struct text from, struct text until)
+{
+    state_flush_del_range(s, from, until);
 }
 
 static bool is_dirty(const struct store *s)

@@ -38,12 +38,6 @@ struct store_at {
     log_term term;
 };
 
-/* One row of state/ (streams, consumers, origins, dedup chunks ...): opaque here. */
-struct store_row_visitor {
-    void (*row)(void *ctx, struct text key, struct text value);
-    void *ctx;
-};
-
 /* E_CORRUPT, E_IO, E_VERSION: with a line in the log that names the place. */
 NODISCARD int store_open(const struct store_options *o, struct store **out, struct store_at *at);
 void store_close(struct store *s); /* no flush: a crash and a close are the same to the format */
@@ -51,9 +45,6 @@ void store_close(struct store *s); /* no flush: a crash and a close are the same
 /* Allows the formats of feature level 4, and converts older streams in the background. Call it when
  * the state's level reaches STORE_LEVEL_INDEXED, at start-up too: older versions can't open the store afterwards. */
 void store_upgrade(struct store *s);
-
-/* ---- rows of state, by key prefix in key order; only during start-up ---- */
-NODISCARD int store_rows(struct store *s, struct text prefix, struct store_row_visitor v);
 
 /* ---- flush ----
  * Starts a state flush at (index, term), which must be what was applied last. `collect` is called before
@@ -65,6 +56,8 @@ NODISCARD int store_flush(struct store *s, struct store_at at, void (*collect)(v
 /* Rows of store/state/: keys begin with a..z. */
 void store_put(struct store *s, struct text key, struct text value);
 void store_del(struct store *s, struct text key);
+/* Deletes the rows in [from, until), but not those that the flush puts afterwards. */
+void store_del_range(struct store *s, struct text from, struct text until);
 /* True when a flush should start soon: bytes applied since the last one, dirty pages, or idle and dirty. */
 bool store_flush_due(const struct store *s);
 /* Also with nothing applied since the last one: a block was repaired or cleaned, or there is more to delete than

@@ -8,6 +8,7 @@
 #include "store/damage.h"
 #include "store/page_fetch.h"
 #include "store/pages.h"
+#include "store/rows/row_cache.h"
 #include "store/segments.h"
 #include "store/store.h"
 #include "store/subjects/subjects.h"
@@ -40,6 +41,7 @@ struct store {
     struct block_cache blocks;
     struct block_fetches fetches;
     struct page_fetches page_fetches;
+    struct row_cache rows;
     struct damages damages; /* blocks that can't be read */
     struct list streams;
     struct map by_id;          /* the same, by account << 32 | stream */

@@ -160,7 +160,7 @@ static void apply_level(struct apply *a, struct reader fields)
     if (entry_get_level(fields, &c) != 0) apply_undecodable(a->state, "a level");
     if (c.level > level_build.speaks) FATAL(EXIT_USAGE, LEVEL_REFUSAL, c.level, level_build.speaks);
     if (c.level > a->state->level) a->state->level = c.level;
-    if (a->state->level >= STORE_LEVEL_INDEXED) store_upgrade(a->state->store);
+    state_level_reached(a->state);
 }
 
 /* report_replies has dealt with it, together with the command that it follows. */

@@ -13,6 +13,7 @@
 #include "store/state/sources.h"
 #include "store/state/state.h"
 #include "store/state/transform.h"
+#include "store/state/ttl.h"
 
 struct account {
     uint32_t id;
@@ -52,7 +53,7 @@ struct stream_apply {
     struct account *account;
     uint32_t checks; /* enum stream_check */
     struct dedup dedup;
-    struct expiry expiry;
+    struct ttl ttl;
     struct expiry schedules; /* by entry time; messages that make others then */
     stream_seq age_from;     /* all below never expires by age: gone, or with a TTL of never */
     stream_seq sweep_from;   /* what lies from here on is to be looked at again; 0: nothing */
@@ -108,7 +109,9 @@ struct state {
     struct map consumers; /* by id */
     struct map origins;   /* by node */
     struct list dirty_accounts, dirty_streams, dirty_consumers, dirty_origins;
-    struct writer gone_rows; /* keys to delete: u16 length, bytes */
+    struct writer gone_rows; /* Pairs of text16: a key to delete, and the end if it is a range. */
+    struct dedup_pool ids;
+    struct list saved_ttls; /* Of the streams in the flush in progress (ttl_flushed). */
     struct expiry_queue due;
     struct store_cursor cursor; /* apply's own reads */
     struct slice counter;       /* the message that a counter made last */
@@ -119,7 +122,10 @@ struct state {
     struct writer terminations; /* apply_remove_report */
     bool purging;     /* the command at hand is a purge */
     bool waits_for_disk;
-    uint64_t loop_reads, warm_commands; /* apply_ready.c */
+    struct {
+        uint64_t loop_reads, warm_commands, round;
+        unsigned commands_left;
+    } ready; /* See apply_ready.c. */
     bool flushing;
     void (*flush_done)(void *ctx, struct store_at at);
     void *flush_ctx;
@@ -235,6 +241,9 @@ stream_seq apply_publish_seen(struct stream *s, struct text id);
 /* As the stream's transform maps it, in room of LIMIT_SUBJECT_BYTES; what it doesn't match stays.
  */
 struct text apply_publish_subject(const struct stream *s, struct text subject, char *room);
+/* Returns true if apply_publish_seen needs no read for the next `count` messages, as far as it
+ * forgets old ids. Otherwise it starts the reads. */
+bool apply_publish_ready_forget(struct stream *s, uint64_t count);
 /* Returns true, and fills in the result, if the stream has seen the message's id in its window. */
 bool apply_publish_duplicate(struct apply *a, struct stream *s, const struct command_publish *c);
 /* Records the id of the stream's last message, which may be empty. Times must not go back. */
@@ -286,6 +295,9 @@ int64_t apply_clock_ago(const struct state *s, int64_t span_ns);
 stream_seq apply_clock_seq_at(struct stream *s, int64_t ns);
 /* The stream's deadline may have come nearer. */
 void apply_clock_due(struct stream *s, int64_t due_ns);
+/* Returns true if the stream's next expiry needs no read for TTLs and message ids. Otherwise it
+ * starts the reads, like store_ready_publish. */
+bool apply_clock_ready(struct stream *s, uint64_t max);
 /* Works its deadline out anew. */
 void apply_clock_refresh(struct stream *s);
 
@@ -301,6 +313,8 @@ void stream_free(struct stream *s);
 void stream_configure(struct stream *s, struct stream_config *config);
 
 /* ---- state.c ---- */
+/* Allows the formats of the state's feature level. */
+void state_level_reached(struct state *s);
 struct account *state_account(const struct state *s, struct text name);
 struct account *state_account_new(struct state *s, uint32_t id, struct text name);
 void state_link_stream(struct state *s, struct stream *stream);

@@ -62,13 +62,12 @@ static bool oldest(struct stream *s, struct store_msg *m)
 void apply_clock_refresh(struct stream *s)
 {
     int64_t due = INT64_MAX;
-    const struct expiry_entry *first = expiry_first(&s->apply->expiry);
     struct store_msg m;
     if (s->apply->restoring) { /* its end counts what came: nothing may go before */
         expiry_queue_set(&s->state->due, s, due);
         return;
     }
-    if (first != NULL) due = first->due_ns;
+    due = ttl_next_due(s);
     if (s->config.max_age_ns > 0) {
         struct store_counts counts = store_stream_counts(s->store);
         int64_t time_ns = INT64_MAX;
@@ -164,15 +163,10 @@ static void expire_one(struct stream *s, const struct store_msg *m)
 
 static uint64_t expire_own(struct stream *s, uint64_t max)
 {
-    const struct expiry_entry *first;
     uint64_t count = 0;
     struct store_msg m;
-    while (count < max && bulk_allowed(s) && (first = expiry_first(&s->apply->expiry)) != NULL &&
-           first->due_ns <= apply_clock_age(s->state)) {
-        stream_seq seq = first->seq;
-        expiry_pop(&s->apply->expiry);
-        s->state->deadlines_changed++;
-        apply_dirty_stream(s);
+    stream_seq seq;
+    while (count < max && bulk_allowed(s) && (seq = ttl_take_due(s)) != 0) {
         int rc = store_get(s->store, seq, &s->state->cursor, &m);
         apply_read(rc);
         if (rc != 0) continue; /* not counted: how many are left of those is no outcome */
@@ -228,6 +222,13 @@ static bool count_on(struct stream *s)
     }
     s->apply->counting = false;
     return false;
+}
+
+bool apply_clock_ready(struct stream *s, uint64_t max)
+{
+    int64_t over_ns = apply_clock_ago(s->state, s->config.duplicate_window_ns);
+    bool ids = dedup_ready_expire(&s->apply->dedup, over_ns, EXPIRE_MAX);
+    return ttl_ready(s, max == 0 || max > EXPIRE_MAX ? EXPIRE_MAX : max) && ids;
 }
 
 void apply_clock_expire(struct apply *a, struct reader fields)

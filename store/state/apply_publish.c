@@ -74,6 +74,12 @@ stream_seq apply_publish_seen(struct stream *s, struct text id)
     return dedup_find(d, id, over_ns);
 }
 
+bool apply_publish_ready_forget(struct stream *s, uint64_t count)
+{
+    int64_t over_ns = apply_clock_ago(s->state, s->config.duplicate_window_ns);
+    return dedup_ready_expire(&s->apply->dedup, over_ns, count * FORGET_MAX);
+}
+
 bool apply_publish_duplicate(struct apply *a, struct stream *s, const struct command_publish *c)
 {
     stream_seq seq = apply_publish_seen(s, c->msg_id);
@@ -312,10 +318,7 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
     if (apply->checks & CHECK_AGE) apply_clock_due(s, apply_clock_after(age, s->config.max_age_ns));
     if (ttl_ns > 0) {
         struct expiry_entry entry = {.due_ns = apply_clock_after(age, ttl_ns), .seq = m->seq};
-        expiry_add(&apply->expiry, entry);
-        s->state->deadlines_changed++;
-        expiry_sweep(&apply->expiry, apply_publish_stored, s);
-        apply_dirty_stream(s);
+        ttl_add(s, entry);
         apply_clock_due(s, entry.due_ns);
     }
     WATCH(s->state, appended, s, m);

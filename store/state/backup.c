@@ -73,7 +73,7 @@ static void put_ids(void *ctx, struct text entries)
 
 void backup_put_stream(struct writer *w, const struct stream *s)
 {
-    const struct stream_apply *apply = s->apply;
+    struct stream_apply *apply = s->apply;
     size_t at = begin(w, BACKUP_STREAM);
     writer_i64(w, s->created_ns);
     writer_text32(w, (struct text){.at = apply->last_msg_id, .bytes = apply->last_msg_id_bytes});

@@ -1,6 +1,12 @@
-/* dedup.c - see dedup.h. A row: u16 count, then count entries of 32 bytes: u64 high, u64 low, u64
- * seq, i64 time. Entry n lies in chunk n / 128; a chunk that is abandoned half full keeps its row
- * until its entries have left the window. */
+/* dedup.c - see dedup.h. A chunk's row: u16 count, then count entries of 32 bytes: u64 high, u64
+ * low, u64 seq, i64 time. Entry n is in chunk n / 128. When the window becomes empty, the next
+ * entry starts a new chunk.
+ *
+ * To be evicted, a full chunk becomes a dirty page of the store. The store writer turns that page
+ * into rows of the index, and the store frees it when they are durable. So the store's limits on
+ * dirty pages start the flush, and hold publishers back if the disk is too slow.
+ *
+ * Of two entries with the same low half only the newer one is found, in memory as in the index. */
 #include "store/state/dedup.h"
 
 #include <stdlib.h>
@@ -10,120 +16,345 @@
 
 #include "store/base/bug.h"
 #include "store/base/err.h"
-#include "store/base/reader.h"
-#include "store/base/writer.h"
+#include "store/pages.h"
+#include "store/state/rows.h"
 
-#define CHUNK_ENTRIES 128
+#define CHUNK_BYTES KIB(8)   /* With its share of the hash map. */
+#define CHUNKS_AHEAD 32      /* So many are read together. */
+#define CHUNKS_AS_RANGE 1024 /* More are deleted as a range. */
+/* Ids beyond the budget, as after an upgrade, leave at so many more chunks for each new one, while
+ * the next flush has fewer rows than that. */
+#define EXCESS_CHUNKS 16
+#define EXCESS_ROWS 200000
 
 struct entry {
     uint64_t high, low;
     stream_seq seq;
     int64_t time_ns;
 };
+
 struct dedup_chunk {
-    struct dedup_chunk *next;
+    struct list_node node, in_pool;
+    struct dedup *of;
     uint64_t number;
     uint32_t count;
-    struct entry entries[CHUNK_ENTRIES];
+    struct page page;   /* Without a class until the chunk is in the index. */
+    struct row_key key; /* The key of its row. */
+    uint64_t generation; /* The first chunk of its generation. */
+    struct entry entries[DEDUP_CHUNK_ENTRIES];
 };
 
-void dedup_init(struct dedup *d)
+static struct dedup_chunk *chunk_of(struct list_node *n)
 {
-    *d = (struct dedup){0};
-    for (size_t i = 0; i < DEDUP_MAPS; i++)
-        map_init(&d->ids[i], 0, NULL);
+    return n == NULL ? NULL : CONTAINER_OF(n, struct dedup_chunk, node);
 }
 
-void dedup_free(struct dedup *d)
+static struct dedup_chunk *last_chunk(const struct dedup *d)
 {
-    for (struct dedup_chunk *c = d->first, *next; c != NULL; c = next) {
-        next = c->next;
-        free(c);
+    return list_empty(&d->chunks) ? NULL : chunk_of(d->chunks.head.prev);
+}
+
+static struct dedup_chunk *next_chunk(const struct dedup_chunk *c)
+{
+    return c == last_chunk(c->of) ? NULL : chunk_of(c->node.next);
+}
+
+static struct store *store_of(const struct dedup *d)
+{
+    return d->index.pool->store;
+}
+
+static struct row_key chunk_key(const struct dedup *d, uint64_t chunk)
+{
+    struct row_key k = row_key_stream('d', d->index.stream);
+    row_key_add(&k, chunk, 8);
+    return k;
+}
+
+static void charge(struct dedup_pool *pool, int64_t chunks)
+{
+    pool->chunk_bytes += (uint64_t)chunks * CHUNK_BYTES;
+    store_charge(pool->store, chunks * (int64_t)CHUNK_BYTES);
+}
+
+static void unmap(struct dedup *d, const struct entry *e)
+{
+    if (map_get_u64(&d->ids, e->low) == e) map_take_u64(&d->ids, e->low);
+}
+
+/* ---- chunks on their way to the index ---- */
+
+static const struct dedup_chunk *page_chunk(const struct page *p)
+{
+    return (const void *)((const char *)p - offsetof(struct dedup_chunk, page));
+}
+
+static void page_write(const struct page *p, struct kv *kv, struct kv_batch *b, struct writer *w)
+{
+    const struct dedup_chunk *c = page_chunk(p);
+    for (uint32_t i = 0; i < c->count; i++) {
+        struct row_key key = dedup_index_key(p->id.stream, c->generation, c->entries[i].low);
+        w->bytes = 0;
+        writer_u8(w, ROW_FORMAT);
+        writer_u64(w, c->number * DEDUP_CHUNK_ENTRIES + i);
+        kv->ops->batch_put(b, KV_STATE, row_key_text(&key), writer_all(w));
     }
-    for (size_t i = 0; i < DEDUP_MAPS; i++)
-        map_free(&d->ids[i]);
-    *d = (struct dedup){0};
 }
 
-/* ---- chunks ---- */
+/* Chunks are written in order, so that the newest entry of a hash replaces the others. */
+static struct text page_rank(const struct page *p)
+{
+    return row_key_text(&page_chunk(p)->key);
+}
+
+/* The page is never changed, and leaves memory as soon as it is flushed. */
+static bool page_empty(const struct page *p)
+{
+    (void)p;
+    return true;
+}
+
+static void page_evicted(struct page *from, struct page *to)
+{
+    struct dedup_chunk *c = CONTAINER_OF(from, struct dedup_chunk, page);
+    struct dedup_generation *g = c->of->index.generations;
+    CHECK(to == NULL);
+    while (g->first != c->generation) {
+        g++;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        dedup_index_filter_add(g, c->entries[i].low);
+        unmap(c->of, &c->entries[i]);
+    }
+    list_remove(&c->node);
+}
+
+static void page_free(struct page *p)
+{
+    free(CONTAINER_OF(p, struct dedup_chunk, page));
+}
+
+static const struct page_class chunk_class = {.install = page_evicted,
+                                              .free = page_free,
+                                              .empty = page_empty,
+                                              .write = page_write,
+                                              .rank = page_rank};
+
+static void page_out(struct dedup_chunk *c)
+{
+    struct dedup *d = c->of;
+    struct pages *pages = row_cache_pages(store_of(d));
+    c->generation =
+        dedup_index_add(&d->index, c->number, (d->tail - d->head) / DEDUP_CHUNK_ENTRIES);
+    c->page = (struct page){
+        .class = &chunk_class, .id = {.stream = d->index.stream}, .bytes = CHUNK_BYTES};
+    charge(d->index.pool, -1);
+    pages_add(pages, &c->page, true);
+    pages->dirty_rows += c->count;
+}
+
+static void pool_trim(struct dedup_pool *pool)
+{
+    for (int i = 0; i <= EXCESS_CHUNKS && pool->may_page && !list_empty(&pool->full); i++) {
+        if (pool->chunk_bytes + pool->filter_bytes <= pool->bytes_max) return;
+        if (i > 0 && row_cache_pages(pool->store)->dirty_rows >= EXCESS_ROWS) return;
+        page_out(CONTAINER_OF(list_pop_front(&pool->full), struct dedup_chunk, in_pool));
+    }
+}
+
+/* ---- chunks in memory ---- */
 
 static struct dedup_chunk *append_chunk(struct dedup *d, uint64_t number)
 {
     struct dedup_chunk *c = check_alloc(sizeof *c);
+    struct dedup_chunk *before = last_chunk(d);
+    c->of = d;
     c->number = number;
-    if (d->last == NULL)
-        d->first = c;
-    else
-        d->last->next = c;
-    d->last = c;
+    c->key = chunk_key(d, number);
+    if (before != NULL) list_push_back(&d->index.pool->full, &before->in_pool);
+    list_push_back(&d->chunks, &c->node);
+    charge(d->index.pool, 1);
     return c;
 }
 
-static void drop_first_chunk(struct dedup *d)
+static void drop_chunk(struct dedup *d, struct dedup_chunk *c)
 {
-    struct dedup_chunk *c = d->first;
-    if (d->unsaved == c) d->unsaved = c->next;
-    d->first = c->next;
-    if (d->first == NULL) {
-        d->last = NULL;
-        d->tail = (c->number + 1) * CHUNK_ENTRIES;
+    if (d->unsaved == c) d->unsaved = next_chunk(c);
+    list_remove(&c->node);
+    if (c->page.class != NULL) {
+        pages_drop(row_cache_pages(store_of(d)), &c->page);
+        return;
     }
+    list_remove(&c->in_pool);
+    charge(d->index.pool, -1);
     free(c);
 }
 
-static struct entry *entry_at(struct dedup *d, uint64_t number)
+void dedup_init(struct dedup *d, struct dedup_pool *pool, uint32_t stream)
 {
-    CHECK_EQ(d->first->number, number / CHUNK_ENTRIES);
-    return &d->first->entries[number % CHUNK_ENTRIES];
+    *d = (struct dedup){.index = {.pool = pool, .stream = stream}};
+    map_init(&d->ids, 0, NULL);
+    list_init(&d->chunks);
+}
+
+void dedup_free(struct dedup *d)
+{
+    LIST_FOREACH_SAFE (n, next, &d->chunks) {
+        drop_chunk(d, chunk_of(n));
+    }
+    map_free(&d->ids);
+    dedup_index_free(&d->index);
+}
+
+/* ---- chunks on disk ---- */
+
+/* Returns the number of the first chunk in memory. The chunks before it are in the index. */
+static uint64_t resident_from(const struct dedup *d)
+{
+    return list_empty(&d->chunks) ? 0 : chunk_of(list_first(&d->chunks))->number;
+}
+
+static bool chunk_cached(const struct dedup *d, uint64_t chunk)
+{
+    struct row_key key = chunk_key(d, chunk);
+    return row_cache_has(store_of(d), row_key_query(&key));
+}
+
+/* Starts to read the first CHUNKS_AHEAD chunks of [chunk, end). */
+static bool chunks_ready(const struct dedup *d, uint64_t chunk, uint64_t end)
+{
+    bool ready = true;
+    for (uint64_t i = chunk; i < end && i < chunk + CHUNKS_AHEAD; i++) {
+        struct row_key key = chunk_key(d, i);
+        if (!row_cache_ready(store_of(d), row_key_query(&key))) ready = false;
+    }
+    return ready;
+}
+
+/* Returns the entries of a chunk that is in the index. They are valid until the next read. */
+static struct text stored_chunk(const struct dedup *d, uint64_t chunk)
+{
+    struct row_key key = chunk_key(d, chunk);
+    struct reader r;
+    bool found = rows_read(store_of(d), &key, &r);
+    size_t bytes = DEDUP_CHUNK_ENTRIES * sizeof(struct entry);
+    if (!found || reader_u16(&r) != DEDUP_CHUNK_ENTRIES || reader_left(&r) != bytes)
+        rows_corrupt(key.at[0]);
+    return kv_text(r.at, bytes);
+}
+
+static struct entry stored_entry(struct text chunk, uint64_t number)
+{
+    struct entry e;
+    memcpy(&e, chunk.at + number % DEDUP_CHUNK_ENTRIES * sizeof e, sizeof e);
+    return e;
+}
+
+/* Returns the number of the newest entry with this hash in a generation, or UINT64_MAX. */
+static uint64_t index_find(const struct dedup *d, const struct row_key *key)
+{
+    struct reader r;
+    if (!rows_read(store_of(d), key, &r)) return UINT64_MAX;
+    uint64_t number = reader_u64(&r);
+    if (r.bad || number / DEDUP_CHUNK_ENTRIES >= dedup_index_end(&d->index))
+        rows_corrupt(key->at[0]);
+    return number;
+}
+
+/* Returns the newest entry of the window with this hash, or one with sequence 0. */
+static struct entry find_stored(const struct dedup *d, uint64_t low)
+{
+    for (size_t i = d->index.count; i-- > 0;) {
+        const struct dedup_generation *g = &d->index.generations[i];
+        if (!dedup_index_filter_has(g, low)) continue;
+        struct row_key key = dedup_index_key(d->index.stream, g->first, low);
+        uint64_t number = index_find(d, &key);
+        if (number < d->head) break;
+        if (number != UINT64_MAX)
+            return stored_entry(stored_chunk(d, number / DEDUP_CHUNK_ENTRIES), number);
+    }
+    return (struct entry){0};
 }
 
 /* ---- the window ---- */
 
-void dedup_expire(struct dedup *d, int64_t upto_ns, uint64_t max)
+/* Each forgets entries of the head's chunk, up to the entry `end`. */
+static void expire_resident(struct dedup *d, int64_t upto_ns, uint64_t end)
 {
-    for (; max > 0 && d->head < d->tail; max--) {
-        struct entry *e = entry_at(d, d->head);
+    struct dedup_chunk *c = chunk_of(list_first(&d->chunks));
+    CHECK_EQ(c->number, d->head / DEDUP_CHUNK_ENTRIES);
+    for (; d->head < end; d->head++) {
+        const struct entry *e = &c->entries[d->head % DEDUP_CHUNK_ENTRIES];
         if (e->time_ns > upto_ns) return;
-        if (map_get_u64(&d->ids[e->low % DEDUP_MAPS], e->low) == e)
-            map_take_u64(&d->ids[e->low % DEDUP_MAPS], e->low);
-        d->head++;
-        if (d->head % CHUNK_ENTRIES != 0 && d->head < d->tail) continue;
-        drop_first_chunk(d);
-        if (d->first == NULL) d->head = d->tail;
+        unmap(d, e);
     }
+    if (d->head < c->number * DEDUP_CHUNK_ENTRIES + c->count) return;
+    if (d->head == d->tail) d->head = d->tail = (c->number + 1) * DEDUP_CHUNK_ENTRIES;
+    drop_chunk(d, c);
 }
 
-stream_seq dedup_find(const struct dedup *d, struct text id, int64_t after_ns)
+static void expire_stored(struct dedup *d, int64_t upto_ns, uint64_t end)
+{
+    if (d->head_ns != 0 && d->head_ns > upto_ns) return;
+    struct text chunk = stored_chunk(d, d->head / DEDUP_CHUNK_ENTRIES);
+    for (; d->head < end; d->head++) {
+        d->head_ns = stored_entry(chunk, d->head).time_ns;
+        if (d->head_ns > upto_ns) return;
+    }
+    d->head_ns = 0;
+}
+
+void dedup_expire(struct dedup *d, int64_t upto_ns, uint64_t max)
+{
+    uint64_t last = max < d->tail - d->head ? d->head + max : d->tail;
+    while (d->head < last) {
+        uint64_t chunk = d->head / DEDUP_CHUNK_ENTRIES;
+        uint64_t end = (chunk + 1) * DEDUP_CHUNK_ENTRIES;
+        if (end > last) end = last;
+        if (chunk < resident_from(d)) {
+            expire_stored(d, upto_ns, end);
+        } else {
+            expire_resident(d, upto_ns, end);
+        }
+        if (d->head < end) break;
+    }
+    if (dedup_paged(d)) dedup_index_expire(&d->index, d->head / DEDUP_CHUNK_ENTRIES);
+}
+
+stream_seq dedup_find(struct dedup *d, struct text id, int64_t after_ns)
 {
     XXH128_hash_t hash = XXH3_128bits(id.at, id.bytes);
-    const struct entry *e = map_get_u64(&d->ids[hash.low64 % DEDUP_MAPS], hash.low64);
-    return e != NULL && e->high == hash.high64 && e->time_ns > after_ns ? e->seq : 0;
+    const struct entry *resident = map_get_u64(&d->ids, hash.low64);
+    struct entry e = resident != NULL ? *resident : find_stored(d, hash.low64);
+    return e.high == hash.high64 && e.time_ns > after_ns ? e.seq : 0;
 }
 
 int64_t dedup_newest(const struct dedup *d)
 {
     if (d->head == d->tail) return INT64_MAX;
-    return d->last->entries[d->last->count - 1].time_ns;
+    const struct dedup_chunk *c = last_chunk(d);
+    return c->entries[c->count - 1].time_ns;
 }
 
-/* Of two ids that share 64 bits the newer one has the place. The older one would give it back when
- * it leaves the window, but not on a replica that loaded its rows after that. */
-static void find_by_id(struct dedup *d, struct entry *e)
+static void map_entry(struct dedup *d, struct entry *e)
 {
-    map_take_u64(&d->ids[e->low % DEDUP_MAPS], e->low);
-    map_put_u64(&d->ids[e->low % DEDUP_MAPS], e->low, e);
+    map_take_u64(&d->ids, e->low);
+    map_put_u64(&d->ids, e->low, e);
 }
 
 static void put_entry(struct dedup *d, struct entry entry)
 {
-    struct dedup_chunk *c = d->last;
-    if (c == NULL || c->count == CHUNK_ENTRIES) c = append_chunk(d, d->tail / CHUNK_ENTRIES);
-    CHECK_EQ(c->count, d->tail % CHUNK_ENTRIES);
+    struct dedup_chunk *c = last_chunk(d);
+    if (c == NULL || c->count == DEDUP_CHUNK_ENTRIES) {
+        c = append_chunk(d, d->tail / DEDUP_CHUNK_ENTRIES);
+        pool_trim(d->index.pool);
+    }
+    CHECK_EQ(c->count, d->tail % DEDUP_CHUNK_ENTRIES);
     struct entry *e = &c->entries[c->count++];
     *e = entry;
     d->tail++;
     if (d->unsaved == NULL) d->unsaved = c;
-    find_by_id(d, e);
+    map_entry(d, e);
 }
 
 void dedup_add(struct dedup *d, struct text id, stream_seq seq, int64_t time_ns)
@@ -133,67 +364,131 @@ void dedup_add(struct dedup *d, struct text id, stream_seq seq, int64_t time_ns)
         d, (struct entry){.high = hash.high64, .low = hash.low64, .seq = seq, .time_ns = time_ns});
 }
 
-/* ---- rows ---- */
+/* ---- reading ahead ---- */
 
-void dedup_save(struct dedup *d, struct dedup_rows rows)
+bool dedup_ready_expire(struct dedup *d, int64_t upto_ns, uint64_t max)
 {
-    uint64_t first = d->first == NULL ? d->tail / CHUNK_ENTRIES : d->first->number;
-    if (BUG_DEDUP_NOT_SAVED) return;
-    for (; d->saved_chunk < first; d->saved_chunk++)
-        rows.del(rows.ctx, d->saved_chunk);
-    for (struct dedup_chunk *c = d->unsaved; c != NULL; c = c->next) {
-        uint8_t bytes[2 + sizeof c->entries];
-        struct writer w = writer_over(bytes, sizeof bytes);
-        writer_u16(&w, (uint16_t)c->count);
-        writer_put(&w, c->entries, c->count * sizeof c->entries[0]);
-        rows.put(rows.ctx, c->number, (struct text){.at = (char *)bytes, .bytes = w.bytes});
+    uint64_t end = resident_from(d);
+    if (d->head_ns != 0 && d->head_ns > upto_ns) return true;
+    for (uint64_t i = d->head / DEDUP_CHUNK_ENTRIES; i < end; i++) {
+        if (i * DEDUP_CHUNK_ENTRIES >= d->head + max) break;
+        if (!chunk_cached(d, i)) return chunks_ready(d, i, end);
+        if (stored_entry(stored_chunk(d, i), DEDUP_CHUNK_ENTRIES - 1).time_ns > upto_ns) break;
     }
-    d->unsaved = NULL;
+    return true;
 }
 
-void dedup_drop(struct dedup *d, struct dedup_rows rows)
+bool dedup_ready_find(struct dedup *d, struct text id)
 {
-    uint64_t end = d->unsaved != NULL ? d->unsaved->number + 1 : d->tail / CHUNK_ENTRIES + 1;
-    for (; d->saved_chunk < end; d->saved_chunk++)
-        rows.del(rows.ctx, d->saved_chunk);
+    uint64_t low = XXH3_128bits(id.at, id.bytes).low64;
+    bool ready = true;
+    for (size_t i = 0; i < d->index.count; i++) {
+        const struct dedup_generation *g = &d->index.generations[i];
+        if (!dedup_index_filter_has(g, low)) continue;
+        if (map_get_u64(&d->ids, low) != NULL) return true;
+        struct row_key key = dedup_index_key(d->index.stream, g->first, low);
+        if (!row_cache_ready(store_of(d), row_key_query(&key))) {
+            ready = false;
+            continue;
+        }
+        uint64_t number = index_find(d, &key);
+        if (number == UINT64_MAX || number < d->head) continue;
+        uint64_t chunk = number / DEDUP_CHUNK_ENTRIES;
+        if (!chunks_ready(d, chunk, chunk + 1)) ready = false;
+    }
+    return ready;
+}
+
+bool dedup_ready_filters(struct dedup *d)
+{
+    for (size_t i = d->index.count; i-- > 0;) {
+        struct dedup_generation *g = &d->index.generations[i];
+        if (g->unfiltered < d->head / DEDUP_CHUNK_ENTRIES)
+            g->unfiltered = d->head / DEDUP_CHUNK_ENTRIES;
+        if (g->unfiltered >= g->unfiltered_end) continue;
+        if (!chunk_cached(d, g->unfiltered))
+            return chunks_ready(d, g->unfiltered, g->unfiltered_end);
+        for (; g->unfiltered < g->unfiltered_end && chunk_cached(d, g->unfiltered);
+             g->unfiltered++) {
+            struct text chunk = stored_chunk(d, g->unfiltered);
+            for (uint64_t n = 0; n < DEDUP_CHUNK_ENTRIES; n++) {
+                dedup_index_filter_add(g, stored_entry(chunk, n).low);
+            }
+        }
+        break;
+    }
+    return true;
+}
+
+/* ---- rows ---- */
+
+void dedup_save(struct dedup *d)
+{
+    uint64_t first = d->head / DEDUP_CHUNK_ENTRIES;
+    if (BUG_DEDUP_NOT_SAVED) return;
+    if (first > d->saved_chunk + CHUNKS_AS_RANGE) {
+        struct row_key from = chunk_key(d, d->saved_chunk);
+        struct row_key until = chunk_key(d, first);
+        store_del_range(store_of(d), row_key_text(&from), row_key_text(&until));
+        d->saved_chunk = first;
+    }
+    for (; d->saved_chunk < first; d->saved_chunk++) {
+        struct row_key key = chunk_key(d, d->saved_chunk);
+        store_del(store_of(d), row_key_text(&key));
+    }
+    for (const struct dedup_chunk *c = d->unsaved; c != NULL; c = next_chunk(c)) {
+        uint8_t bytes[3 + sizeof c->entries];
+        struct writer w = writer_over(bytes, sizeof bytes);
+        writer_u8(&w, ROW_FORMAT);
+        writer_u16(&w, (uint16_t)c->count);
+        writer_put(&w, c->entries, c->count * sizeof c->entries[0]);
+        store_put(store_of(d), row_key_text(&c->key), writer_all(&w));
+    }
+    d->unsaved = NULL;
 }
 
 void dedup_load_head(struct dedup *d, uint64_t head)
 {
     d->head = d->tail = head;
-    d->saved_chunk = head / CHUNK_ENTRIES;
+    d->saved_chunk = head / DEDUP_CHUNK_ENTRIES;
 }
 
 int dedup_load(struct dedup *d, uint64_t chunk, struct text value)
 {
     struct reader r = reader_of(value.at, value.bytes);
+    const struct dedup_chunk *last = last_chunk(d);
+    uint64_t first = dedup_paged(d) ? dedup_index_end(&d->index) : d->head / DEDUP_CHUNK_ENTRIES;
     uint16_t count = reader_u16(&r);
-    if (r.bad || count == 0 || count > CHUNK_ENTRIES) return E_CORRUPT;
+    if (r.bad || count == 0 || count > DEDUP_CHUNK_ENTRIES) return E_CORRUPT;
     if (reader_left(&r) != count * sizeof(struct entry)) return E_CORRUPT;
-    if (d->first == NULL ? chunk != d->head / CHUNK_ENTRIES : chunk != d->last->number + 1)
-        return E_CORRUPT;
-    if (d->last != NULL && d->last->count != CHUNK_ENTRIES) return E_CORRUPT;
+    if (chunk != (last == NULL ? first : last->number + 1)) return E_CORRUPT;
+    if (last != NULL && last->count != DEDUP_CHUNK_ENTRIES) return E_CORRUPT;
     struct dedup_chunk *c = append_chunk(d, chunk);
-    memcpy(c->entries, reader_bytes(&r, count * sizeof(struct entry)),
-           count * sizeof(struct entry));
+    memcpy(c->entries, r.at, count * sizeof(struct entry));
     c->count = count;
-    d->tail = chunk * CHUNK_ENTRIES + count;
+    d->tail = chunk * DEDUP_CHUNK_ENTRIES + count;
     if (d->head > d->tail) return E_CORRUPT;
-    for (uint64_t n = chunk * CHUNK_ENTRIES; n < d->tail; n++) {
-        struct entry *e = &c->entries[n % CHUNK_ENTRIES];
-        if (n >= d->head) find_by_id(d, e);
+    for (uint64_t n = chunk * DEDUP_CHUNK_ENTRIES; n < d->tail; n++) {
+        if (n >= d->head) map_entry(d, &c->entries[n % DEDUP_CHUNK_ENTRIES]);
     }
     return 0;
 }
 
 /* ---- backups ---- */
 
-void dedup_export(const struct dedup *d, void (*each)(void *ctx, struct text entries), void *ctx)
+void dedup_export(struct dedup *d, void (*each)(void *ctx, struct text entries), void *ctx)
 {
-    for (const struct dedup_chunk *c = d->first; c != NULL; c = c->next) {
-        size_t from = c == d->first ? d->head % CHUNK_ENTRIES : 0;
-        each(ctx, (struct text){.at = (const char *)(c->entries + from),
-                                .bytes = (c->count - from) * sizeof(struct entry)});
+    size_t skipped = d->head % DEDUP_CHUNK_ENTRIES * sizeof(struct entry);
+    for (uint64_t i = d->head / DEDUP_CHUNK_ENTRIES; i < resident_from(d); i++) {
+        struct text chunk = stored_chunk(d, i);
+        each(ctx, kv_text(chunk.at + skipped, chunk.bytes - skipped));
+        skipped = 0;
+    }
+    LIST_FOREACH (n, &d->chunks) {
+        const struct dedup_chunk *c = chunk_of(n);
+        each(ctx, kv_text((const char *)c->entries + skipped,
+                          c->count * sizeof(struct entry) - skipped));
+        skipped = 0;
     }
 }
 

@@ -7,11 +7,6 @@
 
 /* ---- messages of one stream ---- */
 
-static bool entry_before(struct expiry_entry a, struct expiry_entry b)
-{
-    return a.due_ns != b.due_ns ? a.due_ns < b.due_ns : a.seq < b.seq;
-}
-
 static void push(struct expiry_entry **at, size_t *count, size_t *max, struct expiry_entry entry)
 {
     if (*count == *max) {
@@ -33,7 +28,7 @@ void expiry_load(struct expiry *e, struct expiry_entry entry)
 {
     push(&e->heap, &e->count, &e->max, entry);
     size_t at = e->count - 1;
-    for (; at > 0 && entry_before(entry, e->heap[(at - 1) / 2]); at = (at - 1) / 2)
+    for (; at > 0 && expiry_before(entry, e->heap[(at - 1) / 2]); at = (at - 1) / 2)
         e->heap[at] = e->heap[(at - 1) / 2];
     e->heap[at] = entry;
 }
@@ -48,16 +43,16 @@ void expiry_add(struct expiry *e, struct expiry_entry entry)
 static void leave(struct expiry *e, size_t at)
 {
     CHECK(at < e->count);
-    push(&e->gone, &e->gone_count, &e->gone_max, e->heap[at]);
+    expiry_delete_row(e, e->heap[at]);
     struct expiry_entry entry = e->heap[--e->count];
     if (at == e->count) return;
-    for (; at > 0 && entry_before(entry, e->heap[(at - 1) / 2]); at = (at - 1) / 2)
+    for (; at > 0 && expiry_before(entry, e->heap[(at - 1) / 2]); at = (at - 1) / 2)
         e->heap[at] = e->heap[(at - 1) / 2];
     for (;;) {
         size_t child = 2 * at + 1;
         if (child >= e->count) break;
-        if (child + 1 < e->count && entry_before(e->heap[child + 1], e->heap[child])) child++;
-        if (!entry_before(e->heap[child], entry)) break;
+        if (child + 1 < e->count && expiry_before(e->heap[child + 1], e->heap[child])) child++;
+        if (!expiry_before(e->heap[child], entry)) break;
         e->heap[at] = e->heap[child];
         at = child;
     }
@@ -89,9 +84,27 @@ void expiry_sweep(struct expiry *e, bool (*lives)(void *ctx, stream_seq seq), vo
     }
 }
 
+void expiry_delete_row(struct expiry *e, struct expiry_entry entry)
+{
+    push(&e->gone, &e->gone_count, &e->gone_max, entry);
+}
+
 void expiry_saved(struct expiry *e)
 {
-    e->added_count = e->gone_count = 0;
+    free(e->added);
+    free(e->gone);
+    *e = (struct expiry){.heap = e->heap, .count = e->count, .max = e->max, .probe = e->probe};
+    if (e->count == 0) expiry_keep_unsaved(e);
+}
+
+void expiry_keep_unsaved(struct expiry *e)
+{
+    free(e->heap);
+    e->heap = NULL;
+    e->count = e->max = 0;
+    for (size_t i = 0; i < e->added_count; i++) {
+        expiry_load(e, e->added[i]);
+    }
 }
 
 /* ---- streams ---- */

@@ -14,6 +14,10 @@ struct expiry_entry {
     int64_t due_ns; /* on the age clock */
     stream_seq seq;
 };
+static inline bool expiry_before(struct expiry_entry a, struct expiry_entry b)
+{
+    return a.due_ns != b.due_ns ? a.due_ns < b.due_ns : a.seq < b.seq;
+}
 /* Binary heap. `added` and `gone` are what a flush must write; both may name the same entry. */
 struct expiry {
     struct expiry_entry *heap;
@@ -24,7 +28,7 @@ struct expiry {
 };
 void expiry_free(struct expiry *e);
 void expiry_add(struct expiry *e, struct expiry_entry entry);
-/* At start-up: an entry that has its row. */
+/* Adds an entry that has its row. */
 void expiry_load(struct expiry *e, struct expiry_entry entry);
 static inline const struct expiry_entry *expiry_first(const struct expiry *e)
 {
@@ -37,7 +41,11 @@ void expiry_remove(struct expiry *e, stream_seq seq);
  * an expiry that outlives its messages (a key that is overwritten) at most half is dead. Which ones
  * went is this node's own affair: no outcome may depend on it. */
 void expiry_sweep(struct expiry *e, bool (*lives)(void *ctx, stream_seq seq), void *ctx);
+/* Makes the next flush delete the row of an entry that need not be in the heap. */
+void expiry_delete_row(struct expiry *e, struct expiry_entry entry);
 void expiry_saved(struct expiry *e);
+/* Drops the entries that have their rows from the heap. */
+void expiry_keep_unsaved(struct expiry *e);
 
 /* Streams by deadline. A stream's due_ns may lie too early, never too late: whoever asks works it
  * out and sets it anew. */

@@ -35,6 +35,7 @@
 #define LEVEL_REPLY 4
 #define LEVEL_STORAGE_LIMITS 4
 #define LEVEL_BULK 4
+#define LEVEL_PAGED 4
 #define LEVEL_NEWEST 4
 
 struct level_build {

@@ -19,6 +19,7 @@
  *   u u32 stream u32 consumer    level 4: given_up.h, written when it changes
  *   b u32 stream                 level 4: bulk.h
  *   d u32 stream u64 chunk       dedup.c
+ *   i, j u32 stream ...          level 4: dedup_index.c
  *   x u32 stream i64 due u64 seq nothing: a message with a TTL, due on the age clock
  *   t u32 stream i64 due u64 seq nothing: a message that is a schedule, due as entries' time
  *   o u64 node                   u64 incarnation, u64 number
@@ -35,55 +36,58 @@
 #include "store/state/level.h"
 #include "store/state/pending.h"
 
-#define ROW_FORMAT 1
-
 /* ---- keys ---- */
 
-struct key {
-    char at[32];
-    size_t bytes;
-};
-
-static struct key key_of(char letter)
+static struct row_key key_consumer(char letter, const struct consumer *c)
 {
-    return (struct key){.at = {letter}, .bytes = 1};
-}
-
-static void key_add(struct key *k, uint64_t value, size_t bytes)
-{
-    for (size_t i = 0; i < bytes; i++)
-        k->at[k->bytes++] = (char)(uint8_t)(value >> (8 * (bytes - 1 - i)));
-}
-
-static struct text key_text(const struct key *k)
-{
-    return (struct text){.at = k->at, .bytes = k->bytes};
-}
-
-static struct key key_consumer(char letter, const struct consumer *c)
-{
-    struct key k = key_of(letter);
-    key_add(&k, c->stream->id, 4);
-    key_add(&k, c->id, 4);
+    struct row_key k = row_key_of(letter);
+    row_key_add(&k, c->stream->id, 4);
+    row_key_add(&k, c->id, 4);
     return k;
 }
 
-/* Rows are deleted only inside a flush; until then their keys wait. */
-static void gone(struct state *s, struct key k)
+struct row_key rows_deadline_key(char letter, uint32_t stream, struct expiry_entry e)
 {
-    writer_text16(&s->gone_rows, key_text(&k));
+    struct row_key k = row_key_stream(letter, stream);
+    row_key_add(&k, (uint64_t)e.due_ns, 8);
+    row_key_add(&k, e.seq, 8);
+    return k;
+}
+
+struct expiry_entry rows_deadline_of(struct text key)
+{
+    return (struct expiry_entry){.due_ns = (int64_t)row_key_number(key, 5, 8),
+                                 .seq = row_key_number(key, 13, 8)};
+}
+
+/* Rows are deleted only inside a flush; until then their keys wait. */
+static void gone(struct state *s, struct row_key k)
+{
+    writer_text16(&s->gone_rows, row_key_text(&k));
+    writer_u16(&s->gone_rows, 0);
+}
+
+static void gone_range(struct state *s, struct row_key from, struct row_key until)
+{
+    writer_text16(&s->gone_rows, row_key_text(&from));
+    writer_text16(&s->gone_rows, row_key_text(&until));
 }
 
 /* ---- memory ---- */
 
-#define ID_BYTES 64 /* A message id with its share of the hash table. */
-
-/* Message ids, TTLs and pending acks stay in memory, and the store's caches make way for them. A
- * flush brings the figure up to date, since it visits every object that has changed. */
+/* The store's caches make way for the memory that is charged. A flush brings the figure up to date,
+ * since it visits every object that has changed. */
 static void charge(struct state *s, uint64_t *charged, uint64_t bytes)
 {
     store_charge(s->store, (int64_t)(bytes - *charged));
     *charged = bytes;
+}
+
+void rows_charge_stream(struct stream *s)
+{
+    struct stream_apply *apply = s->apply;
+    charge(s->state, &apply->charged,
+           (apply->ttl.resident.max + apply->schedules.max) * sizeof(struct expiry_entry));
 }
 
 /* ---- saving ---- */
@@ -100,17 +104,24 @@ static struct writer *begin(struct save *v)
     return &v->w;
 }
 
-static void put(struct save *v, struct key k)
+static void put(struct save *v, struct row_key k)
 {
-    store_put(v->state->store, key_text(&k), writer_all(&v->w));
+    store_put(v->state->store, row_key_text(&k), writer_all(&v->w));
 }
 
 static void save_gone(struct save *v)
 {
     struct state *s = v->state;
     struct reader r = reader_of(s->gone_rows.base, s->gone_rows.bytes);
-    while (reader_left(&r) > 0)
-        store_del(s->store, reader_text16(&r));
+    while (reader_left(&r) > 0) {
+        struct text from = reader_text16(&r);
+        struct text until = reader_text16(&r);
+        if (until.bytes == 0) {
+            store_del(s->store, from);
+        } else {
+            store_del_range(s->store, from, until);
+        }
+    }
     CHECK(!r.bad);
     s->gone_rows.bytes = 0;
 }
@@ -125,14 +136,14 @@ static void save_globals(struct save *v)
     writer_i64(w, s->now_ns);
     age_clock_save(&s->age, w);
     writer_u64(w, s->digest);
-    put(v, key_of('g'));
+    put(v, row_key_of('g'));
 }
 
 static void save_level(struct save *v)
 {
     if (v->state->level == 1) return;
     writer_u32(begin(v), v->state->level);
-    put(v, key_of('v'));
+    put(v, row_key_of('v'));
 }
 
 static void save_limits(struct save *v)
@@ -141,13 +152,13 @@ static void save_limits(struct save *v)
     struct writer *w = begin(v);
     writer_i64(w, v->state->limits.memory_bytes);
     writer_i64(w, v->state->limits.file_bytes);
-    put(v, key_of('m'));
+    put(v, row_key_of('m'));
 }
 
 static void save_account(struct save *v, const struct account *a)
 {
-    struct key k = key_of('a');
-    key_add(&k, a->id, 4);
+    struct row_key k = row_key_of('a');
+    row_key_add(&k, a->id, 4);
     struct writer *w = begin(v);
     writer_text16(w, a->name);
     entry_put_limits(w, &a->limits);
@@ -156,8 +167,8 @@ static void save_account(struct save *v, const struct account *a)
 
 static void save_origin(struct save *v, const struct origin *o)
 {
-    struct key k = key_of('o');
-    key_add(&k, o->node, 8);
+    struct row_key k = row_key_of('o');
+    row_key_add(&k, o->node, 8);
     struct writer *w = begin(v);
     writer_u64(w, o->incarnation);
     writer_u64(w, o->number);
@@ -176,88 +187,48 @@ static void close_text32(struct writer *w, size_t from)
     memcpy(w->base + from - sizeof bytes, &bytes, sizeof bytes);
 }
 
-struct chunk_rows {
-    struct save *save;
-    uint32_t stream;
-};
-
-static struct key key_chunk(uint32_t stream, uint64_t chunk)
-{
-    struct key k = key_of('d');
-    key_add(&k, stream, 4);
-    key_add(&k, chunk, 8);
-    return k;
-}
-
-static void put_chunk(void *ctx, uint64_t chunk, struct text value)
-{
-    struct chunk_rows *rows = ctx;
-    struct key k = key_chunk(rows->stream, chunk);
-    struct writer *w = begin(rows->save);
-    writer_put(w, value.at, value.bytes);
-    put(rows->save, k);
-}
-
-static void del_chunk(void *ctx, uint64_t chunk)
-{
-    struct chunk_rows *rows = ctx;
-    struct key k = key_chunk(rows->stream, chunk);
-    store_del(rows->save->state->store, key_text(&k));
-}
-
-static struct key key_expiry(char letter, uint32_t stream, struct expiry_entry e)
-{
-    struct key k = key_of(letter);
-    key_add(&k, stream, 4);
-    key_add(&k, (uint64_t)e.due_ns, 8);
-    key_add(&k, e.seq, 8);
-    return k;
-}
-
 static void save_expiry(struct save *v, char letter, struct stream *s, struct expiry *e)
 {
     for (size_t i = 0; i < e->added_count; i++) {
         begin(v);
-        put(v, key_expiry(letter, s->id, e->added[i]));
+        put(v, rows_deadline_key(letter, s->id, e->added[i]));
     }
     for (size_t i = 0; i < e->gone_count; i++) {
-        struct key k = key_expiry(letter, s->id, e->gone[i]);
-        store_del(v->state->store, key_text(&k));
+        struct row_key k = rows_deadline_key(letter, s->id, e->gone[i]);
+        store_del(v->state->store, row_key_text(&k));
     }
     expiry_saved(e);
 }
 
-static struct key key_bulk(const struct stream *s)
+static struct row_key key_bulk(const struct stream *s)
 {
-    struct key k = key_of('b');
-    key_add(&k, s->id, 4);
+    struct row_key k = row_key_of('b');
+    row_key_add(&k, s->id, 4);
     return k;
 }
 
 static void save_bulk(struct save *v, struct stream *s)
 {
     struct bulk *b = &s->apply->bulk;
-    struct key k = key_bulk(s);
+    struct row_key k = key_bulk(s);
     bool was_saved = b->saved;
     b->saved = bulk_save(b, begin(v));
     if (b->saved) put(v, k);
-    if (was_saved && !b->saved) store_del(v->state->store, key_text(&k));
+    if (was_saved && !b->saved) store_del(v->state->store, row_key_text(&k));
 }
 
 static void save_stream(struct save *v, struct stream *s)
 {
     struct stream_apply *apply = s->apply;
-    struct chunk_rows rows = {.save = v, .stream = s->id};
     struct json_out j;
-    dedup_save(&apply->dedup, (struct dedup_rows){put_chunk, del_chunk, &rows});
-    save_expiry(v, 'x', s, &apply->expiry);
+    dedup_save(&apply->dedup);
+    save_expiry(v, 'x', s, &apply->ttl.resident);
+    if (apply->ttl.resident.count != 0) list_push_back(&v->state->saved_ttls, &apply->ttl.saved);
     save_expiry(v, 't', s, &apply->schedules);
     save_bulk(v, s);
-    charge(v->state, &apply->charged,
-           (apply->dedup.tail - apply->dedup.head) * ID_BYTES +
-               (apply->expiry.max + apply->schedules.max) * sizeof(struct expiry_entry));
-    struct key k = key_of('s');
-    key_add(&k, s->id, 4);
+    rows_charge_stream(s);
+    struct row_key k = row_key_of('s');
+    row_key_add(&k, s->id, 4);
     struct writer *w = begin(v);
     writer_u32(w, s->account_id);
     writer_i64(w, s->created_ns);
@@ -353,11 +324,11 @@ void rows_put_consumer(struct writer *w, const struct consumer *c)
 
 static void save_given_up(struct save *v, struct consumer *c)
 {
-    struct key k = key_consumer('u', c);
+    struct row_key k = key_consumer('u', c);
     if (!c->given_up.changed) return;
     c->given_up.changed = false;
     if (c->given_up.count == 0) {
-        store_del(v->state->store, key_text(&k));
+        store_del(v->state->store, row_key_text(&k));
         return;
     }
     given_up_save(&c->given_up, begin(v));
@@ -371,8 +342,8 @@ static void save_consumer(struct save *v, struct consumer *c)
     charge(v->state, &c->charged, c->pending_max * sizeof *c->pending + runs_bytes);
     save_list(v, c);
     if (c->list_saved && c->latest == NULL) {
-        struct key list = key_consumer('l', c);
-        store_del(v->state->store, key_text(&list));
+        struct row_key list = key_consumer('l', c);
+        store_del(v->state->store, row_key_text(&list));
         c->list_saved = false;
     }
     struct writer *w = begin(v);
@@ -393,6 +364,7 @@ void rows_save(struct state *s)
     save_level(&v);
     save_globals(&v);
     save_limits(&v);
+    dedup_index_save_all(&s->ids);
     while ((n = list_pop_front(&s->dirty_accounts)) != NULL)
         save_account(&v, CONTAINER_OF(n, struct account, dirty));
     while ((n = list_pop_front(&s->dirty_origins)) != NULL)
@@ -411,30 +383,27 @@ void rows_save(struct state *s)
 
 /* ---- dropping ---- */
 
-static void gone_chunk(void *ctx, uint64_t chunk)
+static void drop_all(struct stream *s, char letter)
 {
-    struct stream *s = ctx;
-    gone(s->state, key_chunk(s->id, chunk));
+    gone_range(s->state, row_key_stream(letter, s->id), row_key_stream(letter, s->id + 1));
 }
 
-static void drop_expiry(struct stream *s, char letter, const struct expiry *e)
-{
-    for (size_t i = 0; i < e->count; i++)
-        gone(s->state, key_expiry(letter, s->id, e->heap[i]));
-    for (size_t i = 0; i < e->gone_count; i++)
-        gone(s->state, key_expiry(letter, s->id, e->gone[i]));
-}
-
+/* A deleted range slows reads down until it is compacted, so only ranges that may have rows are. */
 void rows_drop_stream(struct stream *s)
 {
-    struct key k = key_of('s');
-    key_add(&k, s->id, 4);
-    gone(s->state, k);
-    dedup_drop(&s->apply->dedup, (struct dedup_rows){.del = gone_chunk, .ctx = s});
-    charge(s->state, &s->apply->charged, 0);
-    if (s->apply->bulk.saved) gone(s->state, key_bulk(s));
-    drop_expiry(s, 'x', &s->apply->expiry);
-    drop_expiry(s, 't', &s->apply->schedules);
+    struct stream_apply *apply = s->apply;
+    const struct dedup_index *index = &apply->dedup.index;
+    const struct expiry *ttls = &apply->ttl.resident;
+    gone(s->state, row_key_stream('s', s->id));
+    charge(s->state, &apply->charged, 0);
+    if (apply->bulk.saved) gone(s->state, key_bulk(s));
+    if (apply->dedup.tail != 0) drop_all(s, 'd');
+    if (index->count != 0 || index->dropped) {
+        drop_all(s, 'i');
+        gone(s->state, row_key_stream('j', s->id));
+    }
+    if (apply->ttl.paged || ttls->count + ttls->gone_count != 0) drop_all(s, 'x');
+    if (apply->schedules.count + apply->schedules.gone_count != 0) drop_all(s, 't');
 }
 
 void rows_drop_consumer(struct consumer *c)

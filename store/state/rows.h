@@ -4,6 +4,7 @@
 #pragma once
 
 #include "store/state/apply.h"
+#include "store/state/row_key.h"
 
 /* Inside store_flush's collect. */
 void rows_save(struct state *s);
@@ -19,3 +20,17 @@ NODISCARD int rows_get_consumer(struct stream *s, struct reader *r, uint32_t id)
 /* Encodes a replicated consumer's config, so that a flush of many consumers only copies it. Call it
  * after every change of the config. */
 void rows_config_changed(struct consumer *c);
+
+/* Brings the stream's deadlines up to date in the memory budget. */
+void rows_charge_stream(struct stream *s);
+/* The key of a TTL ('x') or a schedule ('t'), and the deadline in such a key. */
+struct row_key rows_deadline_key(char letter, uint32_t stream, struct expiry_entry e);
+struct expiry_entry rows_deadline_of(struct text key);
+
+/* ---- rows that are read while the node runs: one that can't be used ends the node ---- */
+/* Returns false if there is no such row. Otherwise *out is its value after the format byte, valid as
+ * with row_cache_get. */
+bool rows_read(struct store *store, const struct row_key *key, struct reader *out);
+/* Takes the result of row_cache_get. */
+void rows_check_read(int rc);
+_Noreturn void rows_corrupt(char letter);

@@ -5,37 +5,31 @@
 #include <string.h>
 
 #include "store/base/err.h"
+#include "store/base/err_exit.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/state/level.h"
 #include "store/state/rows.h"
 #include "store/state/storage_limits.h"
 
-#define ROW_FORMAT 1
-
 struct load {
     struct state *state;
     const struct table *table;
     int rc;
+    struct row_key from; /* Where the scan continues; empty at the end. */
 };
 struct table {
-    const char *prefix, *what;
+    char letter;
+    const char *what;
     size_t key_bytes;
     int (*row)(struct state *s, struct text key, struct reader *value);
+    /* Returns the key at which the scan continues after this row, or an empty one. May be NULL. */
+    struct row_key (*skip)(const struct stream *s, struct text key);
 };
-
-static uint64_t key_number(struct text key, size_t at, size_t bytes)
-{
-    uint64_t value = 0;
-    CHECK(at + bytes <= key.bytes);
-    for (size_t i = 0; i < bytes; i++)
-        value = value << 8 | (uint8_t)key.at[at + i];
-    return value;
-}
 
 static struct stream *stream_of(struct state *s, struct text key)
 {
-    return state_stream_by_id(s, (uint32_t)key_number(key, 1, 4));
+    return state_stream_by_id(s, (uint32_t)row_key_number(key, 1, 4));
 }
 
 /* Before all others, which may have forms that this build doesn't know. */
@@ -43,7 +37,7 @@ static int load_level(struct state *s, struct text key, struct reader *r)
 {
     (void)key;
     s->level = reader_u32(r);
-    if (s->level >= STORE_LEVEL_INDEXED) store_upgrade(s->store);
+    state_level_reached(s);
     if (s->level <= level_build.speaks) return 0;
     LOG_CODE(ERR, LOG_LEVEL, LEVEL_REFUSAL, s->level, level_build.speaks);
     return E_VERSION;
@@ -75,14 +69,14 @@ static int load_account(struct state *s, struct text key, struct reader *r)
     struct account_limits limits;
     entry_get_limits(r, &limits);
     if (r->bad || state_account(s, name) != NULL) return E_CORRUPT;
-    state_account_new(s, (uint32_t)key_number(key, 1, 4), name)->limits = limits;
+    state_account_new(s, (uint32_t)row_key_number(key, 1, 4), name)->limits = limits;
     return 0;
 }
 
 static int load_origin(struct state *s, struct text key, struct reader *r)
 {
     struct origin *o = check_alloc(sizeof *o);
-    o->node = key_number(key, 1, 8);
+    o->node = row_key_number(key, 1, 8);
     o->incarnation = reader_u64(r);
     o->number = reader_u64(r);
     map_put_u64(&s->origins, o->node, o);
@@ -103,7 +97,7 @@ static int load_stream(struct state *s, struct text key, struct reader *r)
 {
     struct stream_config config;
     struct store_stream *store;
-    uint32_t id = (uint32_t)key_number(key, 1, 4);
+    uint32_t id = (uint32_t)row_key_number(key, 1, 4);
     struct account *account = account_by_id(s, reader_u32(r));
     int64_t created_ns = reader_i64(r);
     uint64_t age_from = reader_u64(r), dedup_head = reader_u64(r);
@@ -149,23 +143,53 @@ static int load_bulk(struct state *s, struct text key, struct reader *r)
     return 0;
 }
 
+static int load_id_index(struct state *s, struct text key, struct reader *r)
+{
+    struct stream *stream = stream_of(s, key);
+    return stream == NULL ? E_CORRUPT : dedup_index_load(&stream->apply->dedup.index, r);
+}
+
+/* The chunks that are in the index stay on disk. */
+static struct row_key skip_chunks(const struct stream *s, struct text key)
+{
+    uint64_t end = dedup_index_end(&s->apply->dedup.index);
+    if (row_key_number(key, 5, 8) >= end) return (struct row_key){0};
+    struct row_key next = row_key_stream('d', s->id);
+    row_key_add(&next, end, 8);
+    return next;
+}
+
 static int load_chunk(struct state *s, struct text key, struct reader *r)
 {
     struct stream *stream = stream_of(s, key);
     if (stream == NULL) return E_CORRUPT;
     struct text value = {.at = (const char *)r->at, .bytes = reader_left(r)};
     r->at = r->end;
-    return dedup_load(&stream->apply->dedup, key_number(key, 5, 8), value);
+    if (skip_chunks(stream, key).bytes != 0) return 0;
+    return dedup_load(&stream->apply->dedup, row_key_number(key, 5, 8), value);
 }
 
-static int load_expiry(struct state *s, struct text key, struct reader *r)
+static int load_ttl(struct state *s, struct text key, struct reader *r)
 {
     struct stream *stream = stream_of(s, key);
-    (void)r; /* x: a TTL, t: a schedule */
+    (void)r;
     if (stream == NULL) return E_CORRUPT;
-    expiry_load(key.at[0] == 'x' ? &stream->apply->expiry : &stream->apply->schedules,
-                (struct expiry_entry){.due_ns = (int64_t)key_number(key, 5, 8),
-                                      .seq = key_number(key, 13, 8)});
+    ttl_load_first(stream, rows_deadline_of(key));
+    return 0;
+}
+
+static struct row_key skip_ttls(const struct stream *s, struct text key)
+{
+    (void)key;
+    return row_key_stream('x', s->id + 1);
+}
+
+static int load_schedule(struct state *s, struct text key, struct reader *r)
+{
+    struct stream *stream = stream_of(s, key);
+    (void)r;
+    if (stream == NULL) return E_CORRUPT;
+    expiry_load(&stream->apply->schedules, rows_deadline_of(key));
     return 0;
 }
 
@@ -230,7 +254,7 @@ int rows_get_consumer(struct stream *stream, struct reader *r, uint32_t id)
 static int load_consumer(struct state *s, struct text key, struct reader *r)
 {
     struct stream *stream = stream_of(s, key);
-    uint32_t id = (uint32_t)key_number(key, 5, 4);
+    uint32_t id = (uint32_t)row_key_number(key, 5, 4);
     int rc = stream == NULL ? E_CORRUPT : rows_get_consumer(stream, r, id);
     if (rc != 0 || reader_left(r) == 0) return rc;
     struct consumer *c = state_consumer_by_id(s, id);
@@ -242,7 +266,7 @@ static int load_consumer(struct state *s, struct text key, struct reader *r)
 
 static int load_list(struct state *s, struct text key, struct reader *r)
 {
-    struct consumer *c = state_consumer_by_id(s, (uint32_t)key_number(key, 5, 4));
+    struct consumer *c = state_consumer_by_id(s, (uint32_t)row_key_number(key, 5, 4));
     uint32_t count = reader_u32(r);
     stream_seq last = 0;
     if (c == NULL || !c->list_saved || count == 0 || count > reader_left(r)) return E_CORRUPT;
@@ -259,7 +283,7 @@ static int load_list(struct state *s, struct text key, struct reader *r)
 
 static int load_given_up(struct state *s, struct text key, struct reader *r)
 {
-    struct consumer *c = state_consumer_by_id(s, (uint32_t)key_number(key, 5, 4));
+    struct consumer *c = state_consumer_by_id(s, (uint32_t)row_key_number(key, 5, 4));
     if (c == NULL) return E_CORRUPT;
     int rc = given_up_load(&c->given_up, r, c->delivered.sseq);
     c->given_up.changed = false;
@@ -268,28 +292,50 @@ static int load_given_up(struct state *s, struct text key, struct reader *r)
 
 /* Each refers only to rows above it. */
 static const struct table tables[] = {
-    {"v", "level", 1, load_level},          {"m", "storage limits", 1, load_limits},
-    {"g", "counters", 1, load_globals},     {"a", "account", 5, load_account},
-    {"o", "origin", 9, load_origin},        {"s", "stream", 5, load_stream},
-    {"d", "message ids", 13, load_chunk},   {"x", "expiry", 21, load_expiry},
-    {"t", "schedule", 21, load_expiry},     {"c", "consumer", 9, load_consumer},
-    {"l", "consumer's list", 9, load_list}, {"u", "consumer's given-up messages", 9, load_given_up},
-    {"b", "bulk work", 5, load_bulk},
+    {'v', "level", 1, load_level, NULL},
+    {'m', "storage limits", 1, load_limits, NULL},
+    {'g', "counters", 1, load_globals, NULL},
+    {'a', "account", 5, load_account, NULL},
+    {'o', "origin", 9, load_origin, NULL},
+    {'s', "stream", 5, load_stream, NULL},
+    {'j', "message id index", 5, load_id_index, NULL},
+    {'d', "message ids", 13, load_chunk, skip_chunks},
+    {'x', "expiry", 21, load_ttl, skip_ttls},
+    {'t', "schedule", 21, load_schedule, NULL},
+    {'c', "consumer", 9, load_consumer, NULL},
+    {'l', "consumer's list", 9, load_list, NULL},
+    {'u', "consumer's given-up messages", 9, load_given_up, NULL},
+    {'b', "bulk work", 5, load_bulk, NULL},
 };
 
-static void visit(void *ctx, struct text key, struct text value)
+static bool visit(void *ctx, struct text key, struct text value)
 {
     struct load *load = ctx;
+    const struct table *t = load->table;
     struct reader r = reader_of(value.at, value.bytes);
-    if (load->rc != 0) return;
     int rc = E_CORRUPT;
-    if (key.bytes == load->table->key_bytes && reader_u8(&r) == ROW_FORMAT)
-        rc = load->table->row(load->state, key, &r);
+    if (key.bytes == t->key_bytes && reader_u8(&r) == ROW_FORMAT) rc = t->row(load->state, key, &r);
     if (rc == 0 && (r.bad || reader_left(&r) != 0)) rc = E_CORRUPT;
     load->rc = rc;
     if (rc != 0 && rc != E_VERSION)
-        LOG_CODE(ERR, LOG_CORRUPT, "the state's row of a %s can't be used: %s", load->table->what,
+        LOG_CODE(ERR, LOG_CORRUPT, "the state's row of a %s can't be used: %s", t->what,
                  err_text(rc));
+    if (rc == 0 && t->skip != NULL) load->from = t->skip(stream_of(load->state, key), key);
+    return rc == 0 && load->from.bytes == 0;
+}
+
+static int load_table(struct state *s, const struct table *t)
+{
+    struct load load = {.state = s, .table = t, .from = row_key_of(t->letter)};
+    struct row_key until = row_key_of((char)(t->letter + 1));
+    while (load.from.bytes != 0) {
+        struct row_key from = load.from;
+        struct row_query range = {row_key_text(&from), row_key_text(&until)};
+        load.from.bytes = 0;
+        int rc = row_cache_scan(s->store, range, visit, &load);
+        if (load.rc != 0 || rc != 0) return load.rc != 0 ? load.rc : rc;
+    }
+    return 0;
 }
 
 static int check_lists(struct state *s)
@@ -306,27 +352,56 @@ static bool may_be_due(const struct stream *s)
 {
     const struct stream_apply *apply = s->apply;
     return s->config.max_age_ns > 0 || s->config.max_msgs > 0 || s->config.max_bytes > 0 ||
-           apply->expiry.count > 0 || apply->sweep_from != 0 ||
+           ttl_next_due(s) != INT64_MAX || apply->sweep_from != 0 ||
            !list_empty(&apply->bulk.removals) || apply->counting ||
            apply->dedup.head != apply->dedup.tail;
 }
 
 int rows_load(struct state *s)
 {
-    struct load load = {.state = s};
-    for (const struct table *t = tables; t < ARRAY_END(tables) && load.rc == 0; t++) {
-        load.table = t;
-        int rc = store_rows(s->store, text_of(t->prefix),
-                            (struct store_row_visitor){.row = visit, .ctx = &load});
-        if (load.rc == 0) load.rc = rc;
+    int rc = 0;
+    for (const struct table *t = tables; t < ARRAY_END(tables) && rc == 0; t++) {
+        rc = load_table(s, t);
     }
-    if (load.rc == 0) load.rc = check_lists(s);
-    if (load.rc != 0) return load.rc;
+    if (rc == 0) rc = check_lists(s);
+    if (rc != 0) return rc;
     struct stream *stream;
     storage_limits_recount(s);
     for (size_t at = 0; (stream = map_next(&s->streams, &at)) != NULL;) {
+        const struct dedup *ids = &stream->apply->dedup;
+        if (dedup_paged(ids) && ids->head == ids->tail) return E_CORRUPT;
         sources_link(stream);
         if (may_be_due(stream)) apply_clock_due(stream, INT64_MIN);
     }
     return 0;
+}
+
+/* ---- while the node runs ---- */
+
+void rows_check_read(int rc)
+{
+    if (rc == 0 || rc == E_NOTFOUND) return;
+    FATAL(err_exit(rc),
+          "Cannot read the JetStream state from the store: %s. Check the disk and start the node "
+          "again; a cluster member replaces a corrupt store with a peer's checkpoint",
+          err_text(rc));
+}
+
+void rows_corrupt(char letter)
+{
+    FATAL(EXIT_CORRUPT,
+          "A row of kind '%c' of the JetStream state is missing or corrupt. Start the node again; a "
+          "cluster member fetches a checkpoint from a peer, and a single node needs a backup",
+          letter);
+}
+
+bool rows_read(struct store *store, const struct row_key *key, struct reader *out)
+{
+    struct text value;
+    int rc = row_cache_get(store, row_key_query(key), &value);
+    rows_check_read(rc);
+    if (rc != 0) return false;
+    *out = reader_of(value.at, value.bytes);
+    if (reader_u8(out) != ROW_FORMAT) rows_corrupt(key->at[0]);
+    return true;
 }

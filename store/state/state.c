@@ -7,6 +7,7 @@
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
+#include "store/state/level.h"
 #include "store/state/rows.h"
 
 #define FLUSH_DEADLINES 32768 /* Each is a row, and a flush collects its rows on the loop. */
@@ -37,6 +38,8 @@ int state_open(const struct state_options *o, struct state **out)
     list_init(&s->dirty_streams);
     list_init(&s->dirty_consumers);
     list_init(&s->dirty_origins);
+    list_init(&s->saved_ttls);
+    dedup_index_pool_init(&s->ids, s->store);
     writer_init(&s->gone_rows, 0);
     writer_init(&s->terminations, 0);
     int rc = rows_load(s);
@@ -98,6 +101,8 @@ static void flushed(void *ctx, struct store_at at)
 {
     struct state *s = ctx;
     s->flushing = false;
+    s->entry.ready = 0; /* What was read ahead may be out of date. */
+    ttl_flushed(s);
     if (s->flush_done != NULL) s->flush_done(s->flush_ctx, at);
 }
 
@@ -114,6 +119,12 @@ int state_flush(struct state *s, void (*done)(void *ctx, struct store_at at), vo
     int rc = store_flush(s->store, s->at, collect, flushed, s);
     if (rc == 0) s->flushing = true;
     return rc;
+}
+
+void state_level_reached(struct state *s)
+{
+    if (s->level >= STORE_LEVEL_INDEXED) store_upgrade(s->store);
+    s->ids.may_page = s->level >= LEVEL_PAGED;
 }
 
 /* ---- figures ---- */

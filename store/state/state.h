@@ -122,6 +122,9 @@ NODISCARD bool state_apply_some(struct state *s, struct store_at at, struct slic
 bool state_paused(const struct state *s);
 /* While on, state_apply_some also pauses for reads, and state_apply must not be used. */
 void state_wait_for_disk(struct state *s, bool on);
+/* After state_apply_some has paused for a read: starts the reads that a later entry will need.
+ * Returns false if the caller needn't pass further entries. Changes no outcome. */
+bool state_read_ahead(struct state *s, struct slice payload);
 /* Returns a growing count of what this replica has touched: commands, consumers, rows and blocks. */
 uint64_t state_work(const struct state *s);
 /* An entry without commands (barrier, configuration): only the applied index moves. */

@@ -31,7 +31,7 @@ struct stream *stream_new(struct state *state,
     list_init(&s->consumer_list);
     list_init(&s->locals);
     list_init(&s->apply->readers);
-    dedup_init(&s->apply->dedup);
+    dedup_init(&s->apply->dedup, &state->ids, id);
     bulk_init(&s->apply->bulk);
     stream_configure(s, config);
     return s;
@@ -44,7 +44,8 @@ void stream_free(struct stream *s)
     dedup_free(&s->apply->dedup);
     audience_free(&s->apply->audience);
     bulk_free(&s->apply->bulk);
-    expiry_free(&s->apply->expiry);
+    list_remove(&s->apply->ttl.saved);
+    expiry_free(&s->apply->ttl.resident);
     expiry_free(&s->apply->schedules);
     free(s->apply->last_msg_id);
     sources_free(s);

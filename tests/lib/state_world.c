@@ -101,7 +101,7 @@ static void on_terminated(void *ctx,
 static void open_state(struct state_world *w)
 {
     struct store_options so = {
-        .env = w->env, .kv = mem_kv_open(w->kv), .budget_bytes = BUDGET_BYTES};
+        .env = w->env, .kv = mem_kv_open(w->kv), .budget_bytes = w->budget};
     struct store_at at;
     int rc = store_open(&so, &w->store, &at);
     CHECK_EQ(rc, 0);
@@ -116,7 +116,7 @@ static void open_state(struct state_world *w)
 
 void state_world_open(struct state_world *w)
 {
-    *w = (struct state_world){.env = step_env_new(1), .kv = mem_kv_new()};
+    *w = (struct state_world){.env = step_env_new(1), .kv = mem_kv_new(), .budget = BUDGET_BYTES};
     w->now_ns = INT64_C(1700000000) * (int64_t)NS_PER_S;
     w->watcher = (struct state_watcher){
         .batch = on_batch,

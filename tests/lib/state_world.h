@@ -20,6 +20,7 @@ struct state_world {
     log_index last;
     bool flushing;
     int64_t allowance; /* As in state_options; it takes effect at the next crash. */
+    uint64_t budget;   /* The same for the memory budget. */
     /* the last result, and what the watcher heard since state_world_forget */
     struct apply_result result;
     char detail[512];

@@ -76,7 +76,8 @@ static void fill_options(struct js_node *n)
         .routes = routes,
         .route_count = w->nodes,
         .voter_wait_ns = JS_VOTER_WAIT_NS,
-        .budget_bytes = MIB(4),
+        /* With the small budget, message ids, TTLs and pending acks are paged. */
+        .budget_bytes = (w->sim->seed + n->number) % 2 == 0 ? MIB(4) : KIB(64),
         .apply_work = n->number % 2 == 0 ? 0 : 2 * n->number, /* Replicas pause at other places. */
         .log_bytes_max = w->log_bytes_max,
         .disk_reserve = w->fills ? (int64_t)FAULT_RESERVE : 0,

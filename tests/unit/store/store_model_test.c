@@ -14,6 +14,7 @@
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
+#include "store/rows/row_cache.h"
 #include "store/store.h"
 #include "tests/lib/mem_kv.h"
 #include "tests/lib/step_env.h"
@@ -165,7 +166,7 @@ static void flush_start(struct world *w)
     w->flushing = true;
 }
 
-static void open_row(void *ctx, struct text key, struct text value)
+static bool open_row(void *ctx, struct text key, struct text value)
 {
     struct world *w = ctx;
     char id[16] = {0};
@@ -174,6 +175,7 @@ static void open_row(void *ctx, struct text key, struct text value)
     int rc = store_stream_open(w->store, 7, (uint32_t)strtoul(id, NULL, 10),
                                &w->streams[key.at[1] - '0']);
     assert_int_equal(rc, 0);
+    return true;
 }
 
 static void open_store(struct world *w)
@@ -184,9 +186,9 @@ static void open_store(struct world *w)
     assert_int_equal(store_open(&o, &w->store, &at), 0);
     w->applied = at.index;
     w->flushing = false;
-    struct store_row_visitor v = {.row = open_row, .ctx = w};
+    struct row_query rows = {TEXT("s"), TEXT("t")};
     if (w->applied > w->upgrade_at) store_upgrade(w->store);
-    assert_int_equal(store_rows(w->store, TEXT("s"), v), 0);
+    assert_int_equal(row_cache_scan(w->store, rows, open_row, w), 0);
 }
 
 static void reopen(struct world *w)

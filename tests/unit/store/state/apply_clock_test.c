@@ -167,8 +167,7 @@ static void ids_are_forgotten_when_none_came_for_a_window(void **state)
     assert_true(w.result.duplicate);
     w.now_ns += 1;
     assert_int_equal(state_world_expire(&w, s, 100), 1);
-    for (size_t i = 0; i < DEDUP_MAPS; i++)
-        assert_int_equal(s->apply->dedup.ids[i].count, 0);
+    assert_int_equal(s->apply->dedup.ids.count, 0);
     assert_int_equal(due(&id), INT64_MAX);
     assert_int_equal(state_world_publish(&w, s, c), JS_OK);
     assert_false(w.result.duplicate);
@@ -182,11 +181,11 @@ static void overwritten_messages_leave_their_deadlines(void **state)
     struct stream *s = stream("{\"name\":\"S\",\"max_msgs_per_subject\":1,\"allow_msg_ttl\":true}");
     for (int i = 0; i < 3000; i++)
         with_ttl(s, "S", 50 * SECOND, HEADER("50s"));
-    assert_true(s->apply->expiry.count < 10);
+    assert_true(s->apply->ttl.resident.count < 10);
     state_world_flush(&w);
     state_world_crash(&w);
     s = state_stream(w.state, TEXT("A"), TEXT("S"));
-    assert_true(s->apply->expiry.count < 10);
+    assert_true(s->apply->ttl.resident.count < 10);
     w.now_ns += 50 * SECOND;
     assert_int_equal(state_world_expire(&w, s, 100), 1);
     assert_int_equal(stream_counts(s).msgs, 0);

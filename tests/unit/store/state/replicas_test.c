@@ -64,6 +64,41 @@ static uint64_t deadlines(const struct stream *s, const struct expiry *e)
     return sum;
 }
 
+struct ttl_sum {
+    struct stream *stream;
+    bool *seen; /* By sequence: a deadline may be both a row and in the heap. */
+    uint64_t sum;
+};
+
+static void add_ttl(struct ttl_sum *t, struct expiry_entry e)
+{
+    if (!store_has(t->stream->store, e.seq) || t->seen[e.seq]) return;
+    t->seen[e.seq] = true;
+    t->sum += e.seq ^ (uint64_t)e.due_ns;
+}
+
+static bool add_ttl_row(void *ctx, struct text key, struct text value)
+{
+    (void)value;
+    add_ttl(ctx, rows_deadline_of(key));
+    return true;
+}
+
+static uint64_t ttls(struct stream *s)
+{
+    const struct ttl *ttl = &s->apply->ttl;
+    struct ttl_sum t = {.stream = s, .seen = check_alloc(stream_counts(s).last + 1)};
+    struct row_key from = rows_deadline_key('x', s->id, ttl->stored_from);
+    struct row_key until = row_key_stream('x', s->id + 1);
+    struct row_query rows = {row_key_text(&from), row_key_text(&until)};
+    for (size_t i = 0; i < ttl->resident.count; i++) {
+        add_ttl(&t, ttl->resident.heap[i]);
+    }
+    if (ttl->paged) assert_int_equal(row_cache_scan(s->state->store, rows, add_ttl_row, &t), 0);
+    free(t.seen);
+    return t.sum;
+}
+
 static void describe_messages(struct writer *out, struct stream *s)
 {
     struct store_cursor cursor = {0};
@@ -92,7 +127,7 @@ static void describe_stream(struct writer *out, struct stream *s)
     writer_put(out, &counts, sizeof counts);
     writer_put(out, x->last_msg_id, x->last_msg_id_bytes);
     const uint64_t numbers[] = {x->dedup.tail - x->dedup.head, x->age_from, x->sweep_from,
-                                x->checks, deadlines(s, &x->expiry), deadlines(s, &x->schedules)};
+                                x->checks, ttls(s), deadlines(s, &x->schedules)};
     writer_put(out, numbers, sizeof numbers);
     (void)bulk_save(&x->bulk, out);
     for (size_t i = 0; i < x->source_count; i++)
