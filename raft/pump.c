@@ -81,6 +81,19 @@ static int apply_command(struct group *g, log_index i, log_term term, struct sli
     return 0;
 }
 
+/* Shows the state machine the committed entries after `i` that are in memory. */
+static void read_ahead(struct group *g, log_index i, log_index limit)
+{
+    bool more = g->o.sm.read_ahead != NULL;
+    while (more && i++ < limit) {
+        struct slice payload = {0};
+        if (log_type_at(g->log, i) != LOG_COMMAND) return;
+        if (log_get(g->log, i, log_term_at(g->log, i), &payload) != 0) return;
+        more = g->o.sm.read_ahead(g->o.sm.ctx, payload);
+        slice_release(&payload);
+    }
+}
+
 static int pump_one(struct group *g, log_index limit, size_t *bytes)
 {
     struct pump *p = &g->pump;
@@ -100,6 +113,7 @@ static int pump_one(struct group *g, log_index limit, size_t *bytes)
             p->pending = payload;
             p->refused = true;
             if (!again || rc == E_BUSY) p->waits_ns = pace_awake_ns(g);
+            if (rc == E_BUSY) read_ahead(g, i, limit);
             return rc;
         }
     } else {

@@ -16,6 +16,9 @@ struct sm {
      * (a page must be read first, the store is full); nothing was applied and group_sm_ready says
      * when to call again. E_BUSY: the same, but a part was applied; the next call continues. */
     int (*apply)(void *ctx, log_index index, log_term term, struct slice payload);
+    /* After E_BUSY: shows a later entry, whose reads may start now. Returns false if no further
+     * ones are wanted. May be NULL. */
+    bool (*read_ahead)(void *ctx, struct slice payload);
     /* An entry without commands (barrier, configuration) passed; keeps the applied index moving. */
     void (*pass)(void *ctx, log_index index, log_term term);
     /* Own log durable up to here: what a state flush must wait for (store.md rule 4). */

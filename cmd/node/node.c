@@ -114,6 +114,11 @@ static int sm_apply(void *ctx, log_index index, log_term term, struct slice payl
     applied(n, index);
     return 0;
 }
+static bool sm_read_ahead(void *ctx, struct slice payload)
+{
+    const struct node *n = ctx;
+    return state_read_ahead(n->state, payload);
+}
 static void sm_pass(void *ctx, log_index index, log_term term)
 {
     struct node *n = ctx;
@@ -240,6 +245,7 @@ static int open_group(struct node *n, const char *log_dir)
                .index = sm_index,
                .time = sm_time,
                .apply = sm_apply,
+               .read_ahead = sm_read_ahead,
                .pass = sm_pass,
                .log_durable = sm_log_durable},
         .transport = {.ctx = n,
