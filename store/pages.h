@@ -34,6 +34,10 @@ struct page_class {
     void (*write)(const struct page *p, struct kv *kv, struct kv_batch *b, struct writer *scratch);
     /* Returns a key by which a flush sorts the stream's pages. May be NULL. Thread: any. */
     struct text (*rank)(const struct page *p);
+    /* If set, a flush calls this instead of `write`, with a stream's pages in the order of their
+     * rank. The class must have a rank. Thread: the store writer. */
+    void (*write_all)(const struct page *const *pages, size_t count, struct kv *kv,
+                      struct kv_batch *b);
     /* Frees the parts of a dirty page that RocksDB already has. May be NULL. */
     void (*shed)(struct page *p);
 };

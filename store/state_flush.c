@@ -57,6 +57,27 @@ static int ranked_order(const void *a, const void *b)
     return subject_compare(x->rank, y->rank);
 }
 
+/* Adds the first page, or all that its class writes together with it. Returns how many. */
+static size_t add_ranked(struct flush *f, const struct ranked *all, size_t count)
+{
+    const struct page_class *class = all[0].page->class;
+    if (class->write_all == NULL) {
+        class->write(all[0].page, f->store->kv, f->batch, &f->scratch);
+        return 1;
+    }
+    size_t same = 1;
+    while (same < count && all[same].stream == all[0].stream && all[same].page->class == class) {
+        same++;
+    }
+    const struct page **pages = check_alloc(same * sizeof(const struct page *));
+    for (size_t i = 0; i < same; i++) {
+        pages[i] = all[i].page;
+    }
+    class->write_all(pages, same, f->store->kv, f->batch);
+    free(pages);
+    return same;
+}
+
 /* Adds subject rows in key order, which RocksDB's memtable takes faster. */
 static void add_pages(struct flush *f)
 {
@@ -76,8 +97,8 @@ static void add_pages(struct flush *f)
         all[count++] = (struct ranked){p, store_stream_number(p->id), p->class->rank(p)};
     }
     if (count != 0) qsort(all, count, sizeof *all, ranked_order);
-    for (size_t i = 0; i < count; i++)
-        all[i].page->class->write(all[i].page, s->kv, f->batch, &f->scratch);
+    for (size_t i = 0; i < count;)
+        i += add_ranked(f, all + i, count - i);
     free(all);
 }
 

@@ -89,19 +89,43 @@ static const struct dedup_chunk *page_chunk(const struct page *p)
     return (const void *)((const char *)p - offsetof(struct dedup_chunk, page));
 }
 
-static void page_write(const struct page *p, struct kv *kv, struct kv_batch *b, struct writer *w)
+struct index_row {
+    uint64_t generation, low, number;
+};
+
+static int index_row_order(const void *a, const void *b)
 {
-    const struct dedup_chunk *c = page_chunk(p);
-    for (uint32_t i = 0; i < c->count; i++) {
-        struct row_key key = dedup_index_key(p->id.stream, c->generation, c->entries[i].low);
-        w->bytes = 0;
-        writer_u8(w, ROW_FORMAT);
-        writer_u64(w, c->number * DEDUP_CHUNK_ENTRIES + i);
-        kv->ops->batch_put(b, KV_STATE, row_key_text(&key), writer_all(w));
-    }
+    const struct index_row *x = a;
+    const struct index_row *y = b;
+    if (x->generation != y->generation) return x->generation < y->generation ? -1 : 1;
+    if (x->low != y->low) return x->low < y->low ? -1 : 1;
+    return (x->number > y->number) - (x->number < y->number);
 }
 
-/* Chunks are written in order, so that the newest entry of a hash replaces the others. */
+/* RocksDB takes sorted keys much faster. The newest entry of a hash is put last, and wins. */
+static void
+page_write_all(const struct page *const *pages, size_t count, struct kv *kv, struct kv_batch *b)
+{
+    size_t row_count = count * DEDUP_CHUNK_ENTRIES;
+    struct index_row *rows = check_alloc(row_count * sizeof *rows);
+    for (size_t i = 0; i < row_count; i++) {
+        const struct dedup_chunk *c = page_chunk(pages[i / DEDUP_CHUNK_ENTRIES]);
+        size_t at = i % DEDUP_CHUNK_ENTRIES;
+        rows[i] = (struct index_row){c->generation, c->entries[at].low,
+                                     c->number * DEDUP_CHUNK_ENTRIES + at};
+    }
+    qsort(rows, row_count, sizeof *rows, index_row_order);
+    for (size_t i = 0; i < row_count; i++) {
+        struct row_key key = dedup_index_key(pages[0]->id.stream, rows[i].generation, rows[i].low);
+        uint8_t value[9];
+        struct writer w = writer_over(value, sizeof value);
+        writer_u8(&w, ROW_FORMAT);
+        writer_u64(&w, rows[i].number);
+        kv->ops->batch_put(b, KV_STATE, row_key_text(&key), writer_all(&w));
+    }
+    free(rows);
+}
+
 static struct text page_rank(const struct page *p)
 {
     return row_key_text(&page_chunk(p)->key);
@@ -137,7 +161,7 @@ static void page_free(struct page *p)
 static const struct page_class chunk_class = {.install = page_evicted,
                                               .free = page_free,
                                               .empty = page_empty,
-                                              .write = page_write,
+                                              .write_all = page_write_all,
                                               .rank = page_rank};
 
 static void page_out(struct dedup_chunk *c)
