@@ -32,6 +32,15 @@ void filter_set_free(struct filter_set *f)
     *f = (struct filter_set){0};
 }
 
+bool filter_set_same(struct filter_set a, struct filter_set b)
+{
+    if (a.count != b.count) return false;
+    for (size_t i = 0; i < a.count; i++) {
+        if (!text_equal(a.at[i], b.at[i])) return false;
+    }
+    return true;
+}
+
 bool filter_set_match(const struct filter_set *f, struct text subject)
 {
     if (f->sorted != NULL) {

@@ -21,6 +21,8 @@ static inline struct filter_set filter_set_of(const struct text *filters, size_t
 }
 void filter_set_init(struct filter_set *f, const struct text *filters, size_t count);
 void filter_set_free(struct filter_set *f);
+/* Returns true if both arrays have the same filters in the same order. */
+bool filter_set_same(struct filter_set a, struct filter_set b);
 bool filter_set_match(const struct filter_set *f, struct text subject);
 
 /* Returns the tokens before the filter's first wildcard, with their last dot, or all of a literal

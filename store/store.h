@@ -142,7 +142,7 @@ bool store_ready_publish(struct store_stream *ss, struct text subject);
 /* store_peek and store_remove of the first message at or after seq. */
 bool store_ready_remove(struct store_stream *ss, stream_seq seq);
 bool store_ready_get(struct store_stream *ss, stream_seq seq);
-/* store_last_seq, and store_subject_get of a literal filter. */
+/* store_last_seq and store_subject_get of a literal filter. */
 bool store_ready_last(struct store_stream *ss, struct text filter);
 
 /* Brings what the next appends of these subjects will touch into the processor's cache, in passes over
@@ -191,7 +191,8 @@ NODISCARD int store_next_head(struct store_stream *ss, stream_seq *from, const s
                               uint32_t scan_max, struct store_cursor *c, struct store_head *out);
 /* Finds the newest message that matches the filter. Errors: E_NOTFOUND, E_CORRUPT. */
 NODISCARD int store_last_seq(struct store_stream *ss, struct text filter, stream_seq *out);
-/* The newest message at or before `upto` (0: no bound) whose subject matches the filter. */
+/* The newest message at or before `upto` (0: no bound) whose subject matches the filter. With a
+ * patient cursor a long search returns E_AGAIN, and the next call continues it. */
 NODISCARD int store_last(struct store_stream *ss, struct text filter, stream_seq upto, struct store_cursor *c,
                          struct store_msg *out);
 /* The first sequence whose time is >= ns; last + 1 when none. E_CORRUPT: a block is damaged. */

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "store/base/err.h"
+#include "store/store_query.h"
 #include "store/subjects/store_scan.h"
 #include "store/subjects/subject_walk.h"
+#include "store/subjects/row_survey.h"
 
 #define DELETED_MAX                                                                                \
     1000000 /* listed at most: a gap costs its maker nothing, whatever its width                   \
@@ -13,10 +15,6 @@
 #define PART_BYTES MIB(4) /* in one turn: 5 to 10 ms when the system has them in its cache */
 #define PART_SPAN 65536
 #define FEW_SUBJECTS 4096 /* Up to here, visiting all rows is as fast as any shortcut. */
-/* A count that would visit more rows is done in parts instead, by reading the messages, provided
- * that the stream has no more bytes per subject than this. Both numbers decide replicated state. */
-#define WALK_ROWS_MAX 65536
-#define WALK_BYTES_PER_SUBJECT 1024
 #define WALK_PAGES 64
 
 /* Live messages of the place in [from, to]. */
@@ -46,28 +44,56 @@ static uint64_t count_range(struct store_stream *ss, stream_seq from, stream_seq
     return n;
 }
 
-/* Is it shorter to look at what lies below? */
-static bool below_shorter(const struct store_stream *ss, stream_seq from)
+/* Returns the sequences whose live bits count_all reads: the shorter side of `from`. */
+static struct store_span count_all_span(const struct store_stream *ss, stream_seq from)
 {
-    return from - ss->first < ss->last - from;
+    if (ss->msgs == ss->last - ss->first + 1) return (struct store_span){0};
+    if (from - ss->first < ss->last - from) return (struct store_span){ss->first, from};
+    return (struct store_span){from, ss->last + 1};
 }
 
 static uint64_t count_all(struct store_stream *ss, stream_seq from)
 {
-    if (ss->msgs == ss->last - ss->first + 1) return ss->last - from + 1;
-    if (below_shorter(ss, from)) return ss->msgs - count_range(ss, ss->first, from - 1);
-    return count_range(ss, from, ss->last);
+    struct store_span span = count_all_span(ss, from);
+    if (span.to == 0) return ss->last - from + 1;
+    uint64_t count = count_range(ss, span.from, span.to - 1);
+    return span.to == from ? ss->msgs - count : count;
 }
 
-/* What the rows alone say. */
+/* Returns the sequence of the place's live message that has `older` others before it. */
+static stream_seq place_nth(const struct store_stream *ss, const struct place *p, uint64_t older)
+{
+    stream_seq seq = store_read_live(ss, p, p->first);
+    for (; older > 0; older--)
+        seq = store_read_live(ss, p, seq + 1);
+    return seq;
+}
+
+stream_seq store_seq_keeping(struct store_stream *ss, uint64_t keep)
+{
+    if (ss->msgs <= keep) return ss->first;
+    if (ss->msgs == ss->last + 1 - ss->first) return ss->last + 1 - keep;
+    struct place p;
+    for (stream_seq upto = ss->last;; upto = p.first - 1) {
+        pages_trim(&ss->store->pages);
+        bool found = store_read_place_before(ss, upto, &p);
+        CHECK(found);
+        uint64_t count = place_count(ss, &p, p.first, p.last);
+        if (count > keep) return place_nth(ss, &p, count - keep - 1) + 1;
+        keep -= count;
+    }
+}
+
+/* What the matching rows say about the messages at or after `from`. */
 struct tally {
     const struct store_stream *ss;
     stream_seq from;
-    stream_seq last; /* that matches */
-    uint64_t sure;   /* at or after from */
-    uint64_t total;  /* of all subjects that match */
-    bool spread;     /* some subject may have messages on both sides of from, */
-    bool unsure;     /* and doesn't list them: replicas may differ in this */
+    stream_seq last;   /* The newest match at or after `from`; 0 if there is none. */
+    uint64_t total;    /* Messages of all matching subjects. */
+    uint64_t subjects; /* Matching subjects. */
+    uint64_t sure;     /* Messages at or after `from`, unless `unsure` is set. */
+    bool spread;       /* Some subject may have messages on both sides of `from`. */
+    bool unsure;       /* Such a subject doesn't list them. Replicas may differ in this. */
 };
 
 static void tally_add(void *ctx, const struct subject_row *row)
@@ -75,6 +101,7 @@ static void tally_add(void *ctx, const struct subject_row *row)
     struct tally *t = ctx;
     stream_seq first = row->first < t->ss->first ? t->ss->first : row->first;
     t->total += row->count;
+    t->subjects++;
     if (row->last < t->from) return;
     if (row->last > t->last) t->last = row->last;
     if (row->count > 1) t->spread = true;
@@ -90,26 +117,61 @@ static void tally_add(void *ctx, const struct subject_row *row)
     }
 }
 
-/* Adds up the matching rows. Returns false if the filters' ranges have more than `most` subjects. */
-static bool tally_up(struct store_stream *ss,
-                     struct tally *t,
-                     const struct text *filters,
-                     size_t count,
-                     uint64_t most)
+static void tally_survey(struct tally *t, const struct row_survey *v)
 {
-    struct store_walk *walk = store_walk_new(filters, count);
-    while (walk->seen <= most && subject_walk_on(walk, ss, WALK_PAGES, tally_add, t) == E_AGAIN)
-        continue;
-    bool whole = walk->seen <= most;
-    store_walk_free(walk);
-    return whole;
+    t->total = v->messages;
+    t->subjects = v->lasts.count;
+    t->sure = t->subjects - seq_set_rank(&v->lasts, t->from);
+    t->last = t->sure == 0 ? 0 : seq_set_last(&v->lasts);
+    t->unsure = t->last != 0 && t->total > t->subjects && t->from > t->ss->first;
+    if (t->from <= t->ss->first) t->sure = t->total;
 }
 
-/* What to read when rows don't say enough: all that matches below from, or all above. */
+static struct tally tally_of(struct store_stream *ss, stream_seq from, struct filter_set filters)
+{
+    struct tally t = {.ss = ss, .from = from};
+    const struct row_survey *v = row_survey_find(ss, filters.at, filters.count);
+    if (v != NULL && v->walk == NULL && ss->store->upgraded) {
+        tally_survey(&t, v);
+    } else {
+        struct store_walk *walk = store_walk_new(filters.at, filters.count);
+        while (subject_walk_on(walk, ss, WALK_PAGES, tally_add, &t) == E_AGAIN)
+            continue;
+        store_walk_free(walk);
+    }
+    /* `spread` decides replicated state, so it must be the same with and without a survey. */
+    if (ss->store->upgraded) t.spread = t.last != 0 && t.total > t.subjects;
+    return t;
+}
+
+/* Returns the sequences to read when the rows don't say enough: those below `from`, or the others. */
 static struct store_span tally_span(const struct tally *t)
 {
     struct store_span below = {t->ss->first, t->from}, above = {t->from, t->last + 1};
     return below.to - below.from < above.to - above.from ? below : above;
+}
+
+struct store_tally store_tally(struct store_stream *ss, struct text filter)
+{
+    struct tally t = tally_of(ss, ss->first, filter_set_of(&filter, 1));
+    return (struct store_tally){.subjects = t.subjects, .messages = t.total};
+}
+
+int store_count_covers(struct store_stream *ss, struct filter_set filters, bool patient)
+{
+    if (filters.count != 0 && ss->subjects.count <= FEW_SUBJECTS) return E_NOTFOUND;
+    return subject_walk_covers(ss, filters, patient);
+}
+
+struct store_visit
+store_count_visit(struct store_stream *ss, stream_seq from, struct filter_set filters)
+{
+    struct tally t = {.total = ss->msgs};
+    if (store_count_covers(ss, filters, false) != 0) t = tally_of(ss, from, filters);
+    if (t.total == ss->msgs) return (struct store_visit){count_all_span(ss, from), .bytes_max = 1};
+    struct store_span span = tally_span(&t);
+    if (!t.unsure || span.to - span.from > store_count_part(ss)) return (struct store_visit){0};
+    return (struct store_visit){span, filters, STORE_NEED_HEADS, UINT64_MAX};
 }
 
 uint64_t store_count_part(const struct store_stream *ss)
@@ -153,15 +215,10 @@ int store_count_some(struct store_stream *ss,
     *rest = (struct store_span){0};
     if (from < ss->first) from = ss->first;
     if (ss->msgs == 0 || from > ss->last) return 0;
-    struct tally t = {.ss = ss, .from = from};
-    bool all = count == 0 || (ss->subjects.count > FEW_SUBJECTS && store_covers(ss, filters, count));
-    bool in_parts = ss->store->upgraded && most != UINT64_MAX &&
-                    ss->bytes / ss->subjects.count <= WALK_BYTES_PER_SUBJECT;
-    if (!all && !tally_up(ss, &t, filters, count, in_parts ? WALK_ROWS_MAX : UINT64_MAX)) {
-        *rest = (struct store_span){from, ss->last + 1};
-        return 0;
-    }
-    if (all || t.total == ss->msgs) { /* all match: there is nothing to look at */
+    struct tally t = {.total = ss->msgs};
+    if (store_count_covers(ss, filter_set_of(filters, count), false) != 0)
+        t = tally_of(ss, from, filter_set_of(filters, count));
+    if (t.total == ss->msgs) { /* All messages match. */
         *out = count_all(ss, from);
         return 0;
     }

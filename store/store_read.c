@@ -7,6 +7,7 @@
 
 #include "store/base/err.h"
 #include "store/base/logger.h"
+#include "store/store_query.h"
 #include "store/subjects/summary.h"
 
 /* What store_cursor.block points to: the memory that the last result borrows from. */
@@ -42,10 +43,24 @@ int store_read_busy(struct store_cursor *c)
     return E_BUSY;
 }
 
+bool store_read_leaf_ready(struct store_stream *ss, stream_seq seq, bool forward)
+{
+    return (ss->open != NULL && seq >= ss->open->first) || block_map_ready(ss, seq, forward);
+}
+
 bool store_read_waits(struct store_stream *ss, struct store_cursor *c, stream_seq seq, bool forward)
 {
-    if (!store_read_may_wait(c) || (ss->open != NULL && seq >= ss->open->first)) return false;
-    return !block_map_ready(ss, seq, forward) && store_read_busy(c) == E_BUSY;
+    if (!store_read_may_wait(c)) return false;
+    return !store_read_leaf_ready(ss, seq, forward) && store_read_busy(c) == E_BUSY;
+}
+
+bool store_read_fetch(struct store_stream *ss, const struct leaf_entry *e)
+{
+    struct store *s = ss->store;
+    if (block_cache_has(&s->blocks, e->number)) return true;
+    if (s->fetches.failed == e->number || damage_known(s, e->number)) return true;
+    (void)block_fetch_start(s, e->number);
+    return false;
 }
 
 int store_read_result(struct store_cursor *c, int rc)
@@ -58,6 +73,12 @@ bool store_read_holds(const struct store_cursor *c, const struct leaf_entry *e)
 {
     const struct cursor_state *state = c->block;
     return state != NULL && state->block != NULL && state->block->number == e->number;
+}
+
+bool store_read_has_block(const struct store_cursor *c)
+{
+    const struct cursor_state *state = c->block;
+    return state != NULL && state->block != NULL;
 }
 
 const struct block_view *store_read_view(const struct store_cursor *c, const struct place *p)
@@ -74,27 +95,34 @@ static struct cursor_state *cursor_state(struct store_stream *ss, struct store_c
     return c->block;
 }
 
-#define READ_AHEAD 3 /* blocks behind the one that is asked for */
+#define READ_AHEAD 3 /* Blocks after the one that a sequential reader waits for. */
 
-/* True: threads read it. */
-static bool
-cursor_waits(struct store_stream *ss, struct store_cursor *c, const struct leaf_entry *e)
+static void read_ahead(struct store_stream *ss, stream_seq next)
+{
+    struct map_at at;
+    for (int i = 0; i < READ_AHEAD; i++) {
+        if (!block_map_ready(ss, next, true) || !block_map_next(ss, next, &at)) break;
+        const struct leaf_entry *e = block_map_entry(&at);
+        next = leaf_entry_last(e) + 1;
+        if (tail_find(&ss->store->tail, e->number) == NULL) (void)store_read_fetch(ss, e);
+    }
+}
+
+/* Returns true if a reader thread fetches the block. `left` is the last sequence of the block that
+ * the cursor has left, or 0. */
+static bool cursor_waits(struct store_stream *ss,
+                         struct store_cursor *c,
+                         const struct leaf_entry *e,
+                         stream_seq left)
 {
     struct store *s = ss->store;
-    struct map_at at;
-    stream_seq next = leaf_entry_last(e) + 1;
     if (!store_read_may_wait(c) || s->fetches.failed == e->number ||
         block_cache_has(&s->blocks, e->number))
         return false;
     c->tries++;
-    uint64_t number = e->number; /* a look at the map may move the entry */
-    c->waits = block_fetch_start(s, number) ? number : 0;
-    for (int i = 0; i < READ_AHEAD && !s->fetches.for_apply; i++) {
-        if (!block_map_ready(ss, next, true) || !block_map_next(ss, next, &at)) break;
-        const struct leaf_entry *behind = block_map_entry(&at);
-        next = leaf_entry_last(behind) + 1;
-        if (tail_find(&s->tail, behind->number) == NULL) (void)block_fetch_start(s, behind->number);
-    }
+    c->waits = block_fetch_start(s, e->number) ? e->number : 0;
+    bool sequential = left != 0 && left < e->first && e->first - left <= e->span;
+    if (sequential && !s->fetches.for_apply) read_ahead(ss, leaf_entry_last(e) + 1);
     return true;
 }
 
@@ -107,11 +135,12 @@ static int cursor_load(struct store_stream *ss,
     struct cursor_state *state = cursor_state(ss, c);
     *out = state;
     if (store_read_holds(c, e)) return 0;
+    stream_seq left = state->block == NULL ? 0 : state->block->view.last;
     cursor_drop(c);
     struct damages *known = &ss->store->damages;
     if (damage_known(ss->store, e->number) && !damage_again(ss->store, e->number))
         return known->disk_failed ? E_IO : E_CORRUPT;
-    if (cursor_waits(ss, c, e)) return E_BUSY;
+    if (cursor_waits(ss, c, e, left)) return E_BUSY;
     c->tries = 0;
     if (ss->store->fetches.failed == e->number) ss->store->fetches.failed = 0;
     state->cache = &ss->store->blocks;
@@ -266,6 +295,12 @@ stream_seq store_read_next_live(struct store_stream *ss, stream_seq seq)
     return ss->last + 1;
 }
 
+stream_seq store_seq_from(struct store_stream *ss, stream_seq from)
+{
+    pages_trim(&ss->store->pages);
+    return store_read_next_live(ss, from < ss->first ? ss->first : from);
+}
+
 static bool find_live(struct store_stream *ss, stream_seq seq, struct place *out)
 {
     if (seq < ss->first || seq > ss->last || seq == 0) return false;
@@ -308,21 +343,24 @@ static int64_t place_time(const struct place *p)
     return INT64_MAX;
 }
 
-/* The first live sequence from seq on that isn't older, within the blocks that follow. */
-static int seq_at_scan(struct store_stream *ss, stream_seq seq, int64_t ns, stream_seq *out)
+/* Finds the first message from `seq` on that is not older than `ns`. */
+static int seq_at_scan(struct store_stream *ss,
+                       stream_seq seq,
+                       int64_t ns,
+                       struct store_cursor *c,
+                       stream_seq *out)
 {
     struct store_msg m;
-    for (; seq <= ss->last; seq = store_read_next_live(ss, seq + 1)) {
-        int rc = store_read_get(ss, seq, &ss->own, &m);
-        if (rc == E_NOTFOUND) continue;
-        *out = seq;
+    for (;; seq++) {
+        if (seq <= ss->last && store_read_waits(ss, c, seq, true)) return E_BUSY;
+        *out = seq = store_read_next_live(ss, seq);
+        if (seq > ss->last) return 0;
+        int rc = store_read_get(ss, seq, c, &m);
         if (rc != 0 || m.time_ns >= ns) return rc;
     }
-    *out = ss->last + 1;
-    return 0;
 }
 
-int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
+int store_read_time(struct store_stream *ss, int64_t ns, struct store_cursor *c, stream_seq *out)
 {
     *out = ss->last + 1;
     if (ss->msgs == 0) return 0;
@@ -331,6 +369,7 @@ int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
     while (low < high) {
         stream_seq middle = low + (high - low) / 2;
         struct place p;
+        if (store_read_waits(ss, c, middle, true)) return E_BUSY;
         if (!store_read_place(ss, middle, &p) || place_time(&p) >= ns) {
             high = middle;
             continue;
@@ -339,7 +378,23 @@ int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
         low = p.last + 1 > middle ? p.last + 1 : middle + 1;
         pages_trim(&ss->store->pages);
     }
-    int rc = seq_at_scan(ss, store_read_next_live(ss, start), ns, out);
-    store_cursor_close(&ss->own);
+    return seq_at_scan(ss, start, ns, c, out);
+}
+
+int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out)
+{
+    struct store_cursor c = {0};
+    int rc = store_read_time(ss, ns, &c, out);
+    store_cursor_close(&c);
     return rc;
+}
+
+int64_t store_first_ns_least(struct store_stream *ss)
+{
+    struct place p;
+    if (ss->head->seq != ss->first && store_read_place(ss, ss->first, &p) && p.tail == NULL) {
+        const struct leaf_entry *e = block_map_entry(&p.at);
+        if (!block_cache_has(&ss->store->blocks, e->number)) return e->time_ns;
+    }
+    return store_stream_counts(ss).first_ns;
 }

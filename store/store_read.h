@@ -35,6 +35,8 @@ NODISCARD int store_read_head(struct store_stream *ss,
                               struct store_head *out);
 /* Returns true if the cursor holds the entry's block. */
 bool store_read_holds(const struct store_cursor *c, const struct leaf_entry *e);
+/* Returns true if the cursor holds any block. */
+bool store_read_has_block(const struct store_cursor *c);
 /* Returns the place's block if the cursor holds it, otherwise NULL. */
 const struct block_view *store_read_view(const struct store_cursor *c, const struct place *p);
 /* The first live sequence at or after seq; last + 1: none. */
@@ -50,6 +52,9 @@ NODISCARD int store_read_get(struct store_stream *ss,
                              struct store_cursor *c,
                              struct store_msg *out);
 NODISCARD int store_read_seq_at(struct store_stream *ss, int64_t ns, stream_seq *out);
+/* The same with a cursor, which may be patient. */
+NODISCARD int
+store_read_time(struct store_stream *ss, int64_t ns, struct store_cursor *c, stream_seq *out);
 
 /* ---- patient cursors ---- */
 
@@ -61,6 +66,11 @@ static inline bool store_read_may_wait(const struct store_cursor *c)
 }
 /* Notes that the cursor waits for a page, and returns E_BUSY. */
 int store_read_busy(struct store_cursor *c);
+/* Returns false, and starts the read, if store_read_place (forward) or store_read_place_before would
+ * read a leaf. */
+bool store_read_leaf_ready(struct store_stream *ss, stream_seq seq, bool forward);
+/* Returns false, and starts the read, if the entry's block is on disk only and may be readable. */
+bool store_read_fetch(struct store_stream *ss, const struct leaf_entry *e);
 /* Returns true if the cursor must wait for a leaf before store_read_place (forward) or
  * store_read_place_before. */
 bool store_read_waits(struct store_stream *ss, struct store_cursor *c, stream_seq seq, bool forward);

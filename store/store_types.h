@@ -20,6 +20,7 @@ struct scrub;
 struct cleaner;
 struct store_writer;
 struct upgrade_step;
+struct row_survey;
 
 struct store {
     struct env *env;
@@ -78,6 +79,7 @@ struct store_stream {
     struct block_map map;
     struct subjects subjects;
     struct subject_hint hint;
+    struct row_survey *surveys; /* See subjects/row_survey.h. */
     struct tail_block *open; /* NULL: no message since the last was sealed */
     struct store_cursor own; /* where removals read */
     struct block_window window;

@@ -45,6 +45,7 @@ static const struct apply_command {
     [COMMAND_DELIVER_NEXT]    = {"deliver next",    apply_consumer_deliver_next},
     [COMMAND_SERVER_LIMITS]   = {"server limits",   storage_limits_apply_server},
     [COMMAND_REPLY]           = {"reply",           apply_reply},
+    [COMMAND_SURVEY]          = {"survey",          apply_survey},
     /* clang-format on */
 };
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "store/state/age_clock.h"
+#include "store/state/apply_prepare.h"
 #include "store/state/audience.h"
 #include "store/state/bulk.h"
 #include "store/state/dedup.h"
@@ -86,6 +87,8 @@ struct apply_entry {
     uint64_t incarnation, number;
     unsigned ready;      /* Commands ahead that need no disk (apply_ready.h). */
     unsigned prefetched; /* Commands ahead whose rows were asked for. */
+    struct apply_prepare prepare;
+    stream_seq removed_last; /* The message that apply_remove removed last. */
 };
 
 struct state {
@@ -194,6 +197,7 @@ void apply_consumer_ack(struct apply *a, struct reader fields);
 void apply_clock_expire(struct apply *a, struct reader fields);
 void apply_copy(struct apply *a, struct reader fields);
 void apply_restore(struct apply *a, struct reader fields);
+void apply_survey(struct apply *a, struct reader fields);
 
 /* ---- apply_stream.c ---- */
 /* It isn't sealed: only one that comes back from a backup may be. Else the result says so. */

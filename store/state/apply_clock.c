@@ -8,6 +8,7 @@
 #include "store/state/apply.h"
 #include "store/state/fields.h"
 #include "store/state/header.h"
+#include "store/store_query.h"
 
 #define EXPIRE_MAX 10000 /* whatever the command says */
 #define SCAN_MAX 4096
@@ -69,10 +70,10 @@ void apply_clock_refresh(struct stream *s)
     }
     due = ttl_next_due(s);
     if (s->config.max_age_ns > 0) {
-        struct store_counts counts = store_stream_counts(s->store);
+        struct store_counts counts = stream_counts(s);
         int64_t time_ns = INT64_MAX;
         if (s->apply->age_from <= counts.first)
-            time_ns = counts.msgs > 0 ? counts.first_ns : INT64_MAX;
+            time_ns = counts.msgs > 0 ? store_first_ns_least(s->store) : INT64_MAX;
         else if (oldest(s, &m))
             time_ns = m.time_ns;
         int64_t over =

@@ -19,11 +19,10 @@
 #include "store/state/header.h"
 #include "store/state/level.h"
 #include "store/state/retention.h"
+#include "store/store_query.h"
 
 #define COPY_MESSAGES_MAX 1000 /* of one command, whatever it says */
 #define COPY_BYTES_MAX MIB(1)
-#define COPY_SCAN_MAX 4096
-#define COPY_SPAN 65536 /* sequences that one command passes, see copy_next */
 
 /* ---- one message ---- */
 
@@ -293,36 +292,25 @@ static void consumer_follow(struct copy *c, bool recount)
     if (recount && c->from->config.retention == RETENTION_INTEREST) bulk_sweep_begin(c->from, 1);
 }
 
-/* Finds the next message for the source up to `end`; returns false if there is none. How far one
- * scan gets depends on a replica's blocks, so only sequences may decide where a command ends. */
+/* Finds the next message for the source up to `end`; returns false if there is none. */
 static bool copy_next(struct copy *c, stream_seq end, struct store_msg *m)
 {
-    const struct text *filters = c->source->filters;
-    size_t count = c->source->filter_count;
-    if (c->consumer != NULL && c->full_rules) {
-        filters = c->consumer->config.filters;
-        count = c->consumer->config.filter_count;
-    }
-    stream_seq from = c->source->seq + 1;
-    int rc = E_AGAIN;
-    while (rc == E_AGAIN && from <= end) {
-        rc = store_next(c->from->store, &from, filters, count, COPY_SCAN_MAX, &c->cursor, m);
-    }
-    if (rc == E_AGAIN) return false;
+    struct filter_set filters = filter_set_of(c->source->filters, c->source->filter_count);
+    if (c->consumer != NULL && c->full_rules)
+        filters = filter_set_of(c->consumer->config.filters, c->consumer->config.filter_count);
+    struct store_span span = {c->source->seq + 1, end + 1};
+    struct store_head head;
+    int rc = store_next_in(c->from->store, &span, &filters, &c->cursor, &head);
+    if (rc == 0) rc = store_get(c->from->store, head.seq, &c->cursor, m);
     apply_read(rc);
-    return rc == 0 && m->seq <= end;
+    return rc == 0;
 }
 
 /* Returns the end of the gap that follows `end`, so that a gap of any width takes one command. */
 static stream_seq copy_passed(struct copy *c, stream_seq end)
 {
-    struct store_msg m;
-    stream_seq last = stream_counts(c->from).last;
-    stream_seq from = end + 1;
-    if (end == last || state_level(c->to->state) < LEVEL_COPY) return end;
-    int rc = store_next(c->from->store, &from, NULL, 0, COPY_SCAN_MAX, &c->cursor, &m);
-    apply_read(rc);
-    return rc == 0 ? m.seq - 1 : last;
+    if (state_level(c->to->state) < LEVEL_COPY) return end;
+    return store_seq_from(c->from->store, end + 1) - 1;
 }
 
 static void copy_run(struct copy *c, uint64_t max)
@@ -330,8 +318,8 @@ static void copy_run(struct copy *c, uint64_t max)
     struct source_apply *source = c->source;
     struct store_counts counts = stream_counts(c->from);
     if (source->seq + 1 < counts.first) source->seq = counts.first - 1;
-    stream_seq end = counts.last;
-    if (end > source->seq + COPY_SPAN) end = source->seq + COPY_SPAN;
+    struct store_span span = {source->seq + 1, counts.last + 1};
+    stream_seq end = bulk_scan_span(c->from, span).to - 1;
     for (uint64_t n = 0; n < max && c->bytes < COPY_BYTES_MAX; n++) {
         struct store_msg m;
         if (!copy_next(c, end, &m)) {

@@ -122,7 +122,7 @@ bool state_apply_some(struct state *s, struct store_at at, struct slice payload,
             continue;
         }
         if (e->ready == 0) e->ready = apply_ready(s, e->commands);
-        if (e->ready == 0) return false;
+        if (e->ready == 0 || (s->waits_for_disk && !apply_prepare(s, e->commands))) return false;
         command_next(s, payload);
     }
     e->index = 0;

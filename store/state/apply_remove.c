@@ -6,8 +6,7 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/state/pending.h"
-
-#define SCAN_MAX 4096
+#include "store/store_query.h"
 
 #define FOREACH_CONSUMER(c, s, both)                                                               \
     for (struct list *list_ = &(s)->consumer_list; list_ != NULL;                                  \
@@ -119,6 +118,7 @@ bool apply_remove(struct stream *s, stream_seq seq, const struct text *subject)
                        : remove_plain(s, seq, subject == NULL ? (struct text){0} : *subject);
     if (!removed) return false;
     bulk_charge(s, 1, before - store_stream_bytes(s->store));
+    bulk_charge_seek(s, seq);
     s->apply->removed = true;
     apply_counted(s, before, store_stream_bytes(s->store));
     return true;
@@ -182,24 +182,19 @@ uint64_t apply_remove_matching(struct stream *s,
     struct store_head m;
     struct filter_set filters = filter_set_of(&filter, 1);
     uint64_t count = 0, before = store_stream_bytes(s->store);
-    while (count < max && *from < below && bulk_allowed(s)) {
-        stream_seq at = *from;
-        int rc = store_next_head(s->store, &at, &filters, SCAN_MAX, &s->state->cursor, &m);
-        apply_read(rc == E_AGAIN ? 0 : rc);
-        *from = rc == 0 ? m.seq : at;
-        if (rc == E_AGAIN) continue;
-        if (rc != 0) *from = below;
-        if (*from >= below) break;
-        *from = m.seq + 1;
+    struct store_span span = {*from, below};
+    while (count < max && span.from < below && bulk_allowed(s)) {
+        int rc = store_next_in(s->store, &span, &filters, &s->state->cursor, &m);
+        apply_read(rc);
+        if (rc != 0) break;
         bulk_charge(s, 1, m.bytes);
         if (!BUG_PURGE_NOT_COUNTED) tell(s, m.seq, m.subject);
-        rc = store_remove(s->store, *from - 1);
+        rc = store_remove(s->store, m.seq);
         apply_read(rc);
         CHECK(rc == 0);
         count++;
     }
-    /* How far a scan looked depends on where messages lie. */
-    if (*from > below) *from = below;
+    *from = span.from < below ? span.from : below;
     if (count == 0) return 0;
     s->apply->removed = true;
     apply_counted(s, before, store_stream_bytes(s->store));

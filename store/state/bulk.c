@@ -15,9 +15,15 @@
 #define ALLOWANCE_COMMAND 64 /* The least that a command gets. */
 #define UNIT_BYTES 512
 #define UNIT_CONSUMERS 64
+#define SUBJECTS_MANY 65536 /* With more, a removal may have to read its row, */
+#define ROW_UNITS 3         /* which costs this much. */
 #define CONSUMERS_COUNTED 1024
 #define UNIT_SEQUENCES 8 /* That a search for a wildcard passes. */
 #define SWEEP_SPAN 8192  /* Sequences that one piece of a sweep passes. */
+#define SCAN_SPAN 65536  /* Sequences that one search for a filter passes. */
+#define UNIT_SEEK_BYTES 1024 /* Of the other messages in a block that is read for one of them. */
+#define SEEK_BYTES_MAX KIB(30)
+#define HISTORY_LISTED 64
 
 #define SCAN_MAX 4096
 
@@ -64,12 +70,66 @@ bool bulk_allowed(const struct stream *s)
     return s->state->allowance > 0 || !limited(s);
 }
 
-void bulk_charge(struct stream *s, uint64_t messages, uint64_t bytes)
+static uint64_t message_units(const struct stream *s)
 {
     size_t consumers = s->consumers.count;
     if (consumers > CONSUMERS_COUNTED) consumers = CONSUMERS_COUNTED;
-    uint64_t cost = messages * (1 + consumers / UNIT_CONSUMERS) + bytes / UNIT_BYTES;
-    s->state->allowance -= (int64_t)cost;
+    uint64_t row = store_subject_count(s->store) > SUBJECTS_MANY ? ROW_UNITS : 0;
+    return 1 + consumers / UNIT_CONSUMERS + row;
+}
+
+void bulk_charge(struct stream *s, uint64_t messages, uint64_t bytes)
+{
+    s->state->allowance -= (int64_t)(messages * message_units(s) + bytes / UNIT_BYTES);
+}
+
+static uint64_t mean_bytes(const struct stream *s)
+{
+    struct store_counts counts = stream_counts(s);
+    return counts.msgs == 0 ? 1 : counts.bytes / counts.msgs;
+}
+
+bool bulk_history_listed(const struct stream *s)
+{
+    return s->config.max_msgs_per_subject > 0 && s->config.max_msgs_per_subject <= HISTORY_LISTED;
+}
+
+void bulk_charge_seek(struct stream *s, stream_seq seq)
+{
+    stream_seq *last = &s->state->entry.removed_last;
+    uint64_t distance = seq > *last ? seq - *last - 1 : *last - seq;
+    bool first = *last == 0;
+    *last = seq;
+    if (first || distance == 0 || bulk_history_listed(s)) return;
+    uint64_t bytes = distance < SEEK_BYTES_MAX ? distance * mean_bytes(s) : SEEK_BYTES_MAX;
+    if (bytes > SEEK_BYTES_MAX) bytes = SEEK_BYTES_MAX;
+    s->state->allowance -= (int64_t)(bytes / UNIT_SEEK_BYTES);
+}
+
+static uint64_t allowance_left(const struct stream *s)
+{
+    int64_t left = s->state->allowance;
+    return left < ALLOWANCE_COMMAND ? ALLOWANCE_COMMAND : (uint64_t)left;
+}
+
+uint64_t bulk_bytes_left(const struct stream *s)
+{
+    uint64_t mean = mean_bytes(s);
+    return (allowance_left(s) / (message_units(s) + mean / UNIT_BYTES) + 2) * mean + 2 * SEEK_BYTES_MAX;
+}
+
+uint64_t bulk_seek_bytes_left(const struct stream *s)
+{
+    return allowance_left(s) * UNIT_SEEK_BYTES * 5 / 4 + (BULK_ALWAYS + 1) * SEEK_BYTES_MAX;
+}
+
+struct store_span bulk_scan_span(const struct stream *s, struct store_span span)
+{
+    uint64_t most = limited(s) ? BULK_SCAN_BYTES / mean_bytes(s) + 1 : SCAN_SPAN;
+    if (most > SCAN_SPAN) most = SCAN_SPAN;
+    if (span.from < stream_counts(s).first) span.from = stream_counts(s).first;
+    if (span.to > span.from + most) span.to = span.from + most;
+    return span;
 }
 
 /* ---- removals ---- */
@@ -94,7 +154,7 @@ uint64_t bulk_remove_front(struct stream *s, stream_seq below)
     return count;
 }
 
-static bool subject_piece(struct stream *s, struct text subject, stream_seq below)
+bool bulk_remove_subject(struct stream *s, struct text subject, stream_seq below)
 {
     /* A few are always removed, so that the usual rollup is complete even in a large batch. */
     for (unsigned count = 0;; count++) {
@@ -114,7 +174,7 @@ static bool removal_piece(struct stream *s, struct text filter, stream_seq *from
         (void)bulk_remove_front(s, below);
         return stream_counts(s).first >= below;
     }
-    if (subject_is_literal(filter)) return subject_piece(s, filter, below);
+    if (subject_is_literal(filter)) return bulk_remove_subject(s, filter, below);
     stream_seq first = stream_counts(s).first;
     if (*from < first) *from = first;
     if (*from >= below) return true;
@@ -122,6 +182,7 @@ static bool removal_piece(struct stream *s, struct text filter, stream_seq *from
     stream_seq start = *from;
     uint64_t span = limited(s) ? (uint64_t)s->state->allowance * UNIT_SEQUENCES : UINT64_MAX;
     stream_seq end = below - start > span ? start + span : below;
+    if (limited(s)) end = bulk_scan_span(s, (struct store_span){start, end}).to;
     (void)apply_remove_matching(s, filter, from, end, UINT64_MAX);
     s->state->allowance -= (int64_t)((*from - start) / UNIT_SEQUENCES);
     return *from >= below;
@@ -152,6 +213,16 @@ void bulk_remove(struct stream *s, struct text filter, stream_seq below)
     removal_add(&s->apply->bulk, filter, from, below);
     s->state->removal = s->apply->bulk.recorded;
     work_left(s);
+}
+
+bool bulk_removal_first(const struct stream *s, struct text *filter, struct store_span *span)
+{
+    struct list *removals = &s->apply->bulk.removals;
+    if (list_empty(removals)) return false;
+    const struct removal *r = CONTAINER_OF(list_first(removals), struct removal, node);
+    *filter = r->filter;
+    *span = (struct store_span){r->from, r->below};
+    return true;
 }
 
 bool bulk_removal_next(struct stream *s)

@@ -1,7 +1,8 @@
 /* bulk.h - removals whose size follows the stored data are done in pieces.
  *
  * Each log entry has an allowance, and every message that is removed or examined takes from it by
- * its bytes and by the stream's replicated consumers. All replicas count alike. A command does what
+ * its bytes, and by the stream's subjects and replicated consumers. All replicas count alike. A
+ * command does what
  * the allowance permits, so that small jobs are complete at once, and records the rest here. The
  * leader then proposes COMMAND_EXPIRE, one at a time, until nothing is left. Clients' commands come
  * in between. Below LEVEL_BULK the allowance is unlimited. Thread: loop, in apply. */
@@ -12,6 +13,7 @@
 #include "store/state/stream.h"
 
 #define BULK_ALWAYS 8 /* Messages of one subject that a publish removes without an allowance. */
+#define BULK_SCAN_BYTES MIB(8) /* Of the messages that one search for a filter passes. */
 
 /* The bulk work that a stream has left. */
 struct bulk {
@@ -32,12 +34,26 @@ void bulk_allow_command(struct state *s);
 bool bulk_allowed(const struct stream *s);
 /* Takes the cost of so many messages with so many bytes from the allowance. */
 void bulk_charge(struct stream *s, uint64_t messages, uint64_t bytes);
+/* Takes the cost of finding a message that lies apart from the one that was removed before. */
+void bulk_charge_seek(struct stream *s, stream_seq seq);
+/* Returns about how many bytes of messages the rest of the allowance covers. */
+uint64_t bulk_bytes_left(const struct stream *s);
+/* The same for the blocks of messages that lie far apart. */
+uint64_t bulk_seek_bytes_left(const struct stream *s);
+/* Returns the start of a span that one command may search for a filter. */
+struct store_span bulk_scan_span(const struct stream *s, struct store_span span);
+/* Returns true if the subjects' rows list their messages, so that removing one reads no block. */
+bool bulk_history_listed(const struct stream *s);
 
 /* Removes messages below a sequence while the allowance lasts. Returns how many. */
 uint64_t bulk_remove_front(struct stream *s, stream_seq below);
 /* Removes the messages below a sequence that match the filter, or all of them if it is empty. What
  * the allowance doesn't cover is recorded, and the command's result names the record. */
 void bulk_remove(struct stream *s, struct text filter, stream_seq below);
+/* Removes a literal subject's messages below a sequence. Returns false if the allowance ran out. */
+bool bulk_remove_subject(struct stream *s, struct text subject, stream_seq below);
+/* Finds the oldest recorded removal. Returns false if there is none. */
+bool bulk_removal_first(const struct stream *s, struct text *filter, struct store_span *span);
 /* Checks the messages from a sequence on against the limit per subject and the retention policy.
  * Requests that come while a sweep runs are merged into one more sweep. */
 void bulk_sweep_request(struct stream *s, stream_seq from);

@@ -44,6 +44,7 @@ enum command_type {
                               messages that it names are gone */
     COMMAND_SERVER_LIMITS, /* Leader: max_memory_store and max_file_store. */
     COMMAND_REPLY,         /* The reply subject of the command before it. It changes no state. */
+    COMMAND_SURVEY, /* Every node surveys a part of some subjects. It changes no state. */
     COMMAND_TYPES
 };
 
@@ -96,6 +97,12 @@ struct command_purge {
     /* COMMAND_PURGE_ON: the next part of one that was begun, as its result said (apply_rest); from
      * 0: the first. Decided then: below, and how many may still go. */
     uint64_t from, left;
+};
+#define LEVEL_SURVEY 4
+struct command_survey {
+    uint32_t stream;
+    const struct text *filters;
+    size_t count;
 };
 struct command_msg_delete {
     uint32_t stream;
@@ -245,6 +252,12 @@ void entry_put_restore(struct writer *w, const struct command_restore *c);
 void entry_put_account_limits(struct writer *w, const struct command_account_limits *c);
 void entry_put_server_limits(struct writer *w, const struct server_limits *c);
 void entry_put_reply(struct writer *w, const struct command_reply *c);
+
+/* entry_survey.c. A decoded command must be freed. */
+size_t entry_survey_bytes(const struct command_survey *c);
+void entry_put_survey(struct writer *w, const struct command_survey *c);
+NODISCARD int entry_get_survey(struct reader r, struct command_survey *out);
+void entry_free_survey(struct command_survey *c);
 
 /* The limits alone, as the account's row keeps them. */
 void entry_put_limits(struct writer *w, const struct account_limits *l);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "store/base/writer.h"
+#include "store/store_query.h"
 
 #define COPY_OVERHEAD_BYTES 64 /* Of the allocator and the map. */
 
@@ -127,8 +128,9 @@ void latest_add(struct latest *l, stream_seq seq)
 void latest_begin(struct latest *l, const struct text *filters, size_t count, bool snapshot)
 {
     l->upto = store_stream_totals(l->ss).last;
-    l->walk = store_walk_new(filters, count);
+    l->building = true;
     l->filters = filter_set_of(filters, count);
+    if (!store_lasts(l->ss, l->filters, &l->seqs)) l->walk = store_walk_new(filters, count);
     l->watch.removing = removing;
     if (snapshot) store_watch(l->ss, &l->watch);
 }
@@ -141,7 +143,7 @@ static void found(void *ctx, stream_seq seq)
 
 bool latest_on(struct latest *l, uint32_t pages)
 {
-    int rc = store_subjects_upto(l->ss, l->walk, l->upto, pages, found, l);
+    int rc = l->walk == NULL ? 0 : store_subjects_upto(l->ss, l->walk, l->upto, pages, found, l);
     charge(l);
     return rc != 0;
 }
@@ -163,6 +165,7 @@ uint64_t latest_finish(struct latest *l, stream_seq *before)
     if (l->copies.count != 0 && l->copy_first <= *before) *before = l->copy_first - 1;
     store_walk_free(l->walk);
     l->walk = NULL;
+    l->building = false;
     seq_set_free(&l->gone);
     charge(l);
     return live + l->copies.count;

@@ -1,6 +1,6 @@
 /* latest.h - the newest message of each subject at one moment: the messages that a consumer with
- * the deliver policy last_per_subject starts with. The list is built in parts while the stream
- * changes, takes about one bit per sequence, and counts against the memory budget.
+ * the deliver policy last_per_subject starts with. The list is copied from a survey, or else built in
+ * parts while the stream changes. It takes about one bit per sequence of the memory budget.
  *
  * Clients take a key listing as complete after as many messages as were pending at its start. If a
  * key's value were replaced before its turn, updates of other keys would use up that number and the
@@ -9,7 +9,7 @@
 #pragma once
 
 #include "store/base/map.h"
-#include "store/state/seq_set.h"
+#include "store/base/seq_set.h"
 #include "store/store.h"
 
 struct latest {
@@ -20,7 +20,8 @@ struct latest {
     struct store_stream *ss;
     stream_seq upto;
     /* While the list is built. */
-    struct store_walk *walk;
+    bool building;
+    struct store_walk *walk; /* NULL if a survey gave the whole list. */
     struct filter_set filters;
     struct seq_set gone;
     /* For a snapshot. */
@@ -39,7 +40,7 @@ void latest_add(struct latest *l, stream_seq seq);
 void latest_begin(struct latest *l, const struct text *filters, size_t count, bool snapshot);
 static inline bool latest_building(const struct latest *l)
 {
-    return l != NULL && l->walk != NULL;
+    return l != NULL && l->building;
 }
 /* Builds the next part, of up to 64 subjects a page. Returns false when all parts are done. */
 bool latest_on(struct latest *l, uint32_t pages);

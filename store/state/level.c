@@ -16,12 +16,13 @@
  *      its target; storage_limits.h: limits of the whole cluster; reply subjects in the log
  *      (COMMAND_REPLY); bulk.h: large removals in pieces; an account's max_consumers counts per
  *      stream; a restore keeps message ids, given-up messages and source positions; a message for
- *      a pull without acks is pending until it is sent */
+ *      a pull without acks is pending until it is sent; surveys (COMMAND_SURVEY) */
 #include "store/state/level.h"
 
 const struct level_build level_build = {
     .speaks = LEVEL_NEWEST,
     .commands = {[COMMAND_SERVER_LIMITS] = LEVEL_STORAGE_LIMITS,
                  [COMMAND_REPLY] = LEVEL_REPLY,
+                 [COMMAND_SURVEY] = LEVEL_SURVEY,
                  [COMMAND_DELIVER_NEXT] = LEVEL_DELIVER_NEXT},
 };

@@ -2,13 +2,18 @@
 
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
+#include "store/store_query.h"
 #include "store/subjects/subject_walk.h"
+#include "store/subjects/row_survey.h"
 
 #define VERDICTS 64  /* A block's first subjects are matched once, however often they occur. */
 #define BLOCK_COST 8 /* Reading a block, counted in examined messages. */
 #define MESSAGES_PER_PAGE                                                                          \
     64 /* Examining this many costs about as much as walking a subject page. */
 #define LAST_PAGES_FIRST 4
+#define LAST_PAGES_MOST 32 /* A longer search for the last message continues as a survey. */
+#define AHEAD_BLOCKS 16    /* Blocks with possible matches that are fetched ahead of a scan. */
+#define AHEAD_PROBES 2048  /* Summaries that are tested to find them. */
 
 enum verdict { UNKNOWN, MATCHES, DIFFERS };
 
@@ -27,6 +32,14 @@ static void spend(struct scan *s, uint32_t cost)
     s->left = s->left > cost ? s->left - cost : 0;
 }
 
+static const struct summary_probe *probe_of(struct pass *pass)
+{
+    const struct scan *s = pass->scan;
+    if (!pass->probe_made) summary_probe_init(&pass->probe, s->ss->store->hash_seed, &s->filters);
+    pass->probe_made = true;
+    return &pass->probe;
+}
+
 /* Asks the Bloom filter, unless the search merely continues in a block that is at hand. */
 static bool excluded(struct pass *pass, const struct place *p, stream_seq at)
 {
@@ -36,9 +49,7 @@ static bool excluded(struct pass *pass, const struct place *p, stream_seq at)
     if (e->summary.bytes == 0 || summary_lists_heads(e->summary)) return false;
     if (store_read_holds(s->cursor, e) || (p->tail != NULL && at > p->first && at < p->last))
         return false;
-    if (!pass->probe_made) summary_probe_init(&pass->probe, s->ss->store->hash_seed, &s->filters);
-    pass->probe_made = true;
-    return summary_excludes(e->summary, &pass->probe);
+    return summary_excludes(e->summary, probe_of(pass));
 }
 
 static stream_seq live_from(const struct pass *pass, const struct place *p, stream_seq seq)
@@ -93,6 +104,26 @@ static int search_place(struct pass *pass,
 
 /* ---- many blocks ---- */
 
+/* Starts reading the next blocks that may hold a match, while the scan waits for an earlier one.
+ * cursor_waits does that for a scan without filters. */
+static void fetch_ahead(struct pass *pass, stream_seq from, stream_seq upto)
+{
+    struct store_stream *ss = pass->scan->ss;
+    const struct summary_probe *probe = probe_of(pass);
+    struct map_at at;
+    unsigned blocks = 0;
+    if (probe->useless || ss->store->fetches.for_apply) return;
+    for (unsigned i = 0; i < AHEAD_PROBES && blocks < AHEAD_BLOCKS; i += probe->count) {
+        if (from > upto || !block_map_ready(ss, from, true) || !block_map_next(ss, from, &at))
+            return;
+        const struct leaf_entry *e = block_map_entry(&at);
+        from = leaf_entry_last(e) + 1;
+        if (summary_lists_heads(e->summary) || summary_excludes(e->summary, probe)) continue;
+        blocks++;
+        if (tail_find(&ss->store->tail, e->number) == NULL) (void)store_read_fetch(ss, e);
+    }
+}
+
 /* Leaves the place of the match in *p. */
 static int
 forward(struct scan *s, stream_seq *from, stream_seq upto, struct place *p, struct store_head *out)
@@ -106,8 +137,10 @@ forward(struct scan *s, stream_seq *from, stream_seq upto, struct place *p, stru
         if (store_read_waits(ss, s->cursor, *from, true)) return E_BUSY;
         if (!store_read_place(ss, *from, p) || p->first > upto) break;
         if (!excluded(&pass, p, *from)) {
+            bool continues = store_read_has_block(s->cursor); /* A single get reads no more. */
             int rc = search_place(&pass, p, from, upto, out);
             if (rc == 0) ++*from;
+            if (rc == E_BUSY && continues) fetch_ahead(&pass, p->last + 1, upto);
             if (rc != E_NOTFOUND) return rc;
         }
         if (p->last >= upto) break;
@@ -174,7 +207,11 @@ static void narrow(const struct subject_row *row, stream_seq *from, stream_seq *
     *from = *upto = i < row->listed ? items[i].seq : row->last;
 }
 
-static int find_next(struct scan *s, stream_seq *from, struct place *p, struct store_head *out)
+static int find_next(struct scan *s,
+                     stream_seq *from,
+                     stream_seq most,
+                     struct place *p,
+                     struct store_head *out)
 {
     struct store_stream *ss = s->ss;
     stream_seq upto = ss->last;
@@ -188,7 +225,23 @@ static int find_next(struct scan *s, stream_seq *from, struct place *p, struct s
         upto = 0;
         if (row != NULL) narrow(row, from, &upto);
     }
-    return forward(s, from, upto, p, out);
+    return forward(s, from, upto < most ? upto : most, p, out);
+}
+
+int store_next_in(struct store_stream *ss,
+                  struct store_span *span,
+                  const struct filter_set *filters,
+                  struct store_cursor *c,
+                  struct store_head *out)
+{
+    struct place p;
+    int rc = span->from < span->to ? E_AGAIN : E_NOTFOUND;
+    while (rc == E_AGAIN) {
+        struct scan s = scan_of(ss, *filters, c, UINT32_MAX);
+        rc = find_next(&s, &span->from, span->to - 1, &p, out);
+    }
+    if (rc == E_NOTFOUND) span->from = span->to;
+    return rc;
 }
 
 int store_next_head(struct store_stream *ss,
@@ -200,7 +253,7 @@ int store_next_head(struct store_stream *ss,
 {
     struct scan s = scan_of(ss, *filters, c, scan_max);
     struct place p;
-    return store_read_result(c, find_next(&s, from, &p, out));
+    return store_read_result(c, find_next(&s, from, UINT64_MAX, &p, out));
 }
 
 int store_next_of(struct store_stream *ss,
@@ -214,7 +267,7 @@ int store_next_of(struct store_stream *ss,
     struct store_head head;
     struct place p;
     s.sequence_only = true;
-    int rc = find_next(&s, from, &p, &head);
+    int rc = find_next(&s, from, UINT64_MAX, &p, &head);
     if (rc != 0) return store_read_result(c, rc);
     rc = store_read_msg(ss, &p, head.seq, c, out);
     if (rc != 0) *from = head.seq;
@@ -258,15 +311,43 @@ static void note_newest(void *ctx, const struct subject_row *row)
     if (row->last > *newest) *newest = row->last;
 }
 
+/* Scans a part of the messages that are newer than the survey's newest match, which is in *out. */
+static int last_unsurveyed(struct scan *s, struct row_survey *v, stream_seq *out)
+{
+    struct store_cursor *c = s->cursor;
+    stream_seq surveyed = *out;
+    if (surveyed >= v->unscanned) return 0;
+    s->left = SURVEY_PART;
+    c->upto = v->unscanned;
+    c->tries = 0; /* The walk makes progress even if no block stays in the cache. */
+    int rc = last_by_scan(s, surveyed + 1, out);
+    v->unscanned = c->upto > surveyed ? c->upto : surveyed;
+    return rc == E_NOTFOUND ? 0 : rc;
+}
+
+/* Does one part of the survey and one of the scan. The survey keeps both positions. */
+static int last_by_survey(struct scan *s, struct row_survey *v, stream_seq *out)
+{
+    int rc = row_survey_on(v, s->ss, v->progress + SURVEY_PART, s->cursor->patient);
+    *out = seq_set_last(&v->lasts);
+    int scanned = rc == 0 ? 0 : last_unsurveyed(s, v, out);
+    if (scanned == E_AGAIN || scanned == E_BUSY) {
+        s->cursor->waits = 0;
+        return rc;
+    }
+    if (v->walk != NULL && !v->wanted) row_survey_drop(v, s->ss);
+    return scanned == 0 && *out == 0 ? E_NOTFOUND : scanned;
+}
+
 /* A narrow wildcard is answered quickly by its rows, and a wide one by the stream's last blocks.
  * Both searches take turns with a doubling effort, so the cost follows the cheaper of the two. */
-static int last_of_wildcard(struct scan *s, stream_seq *out)
+static int last_nearby(struct scan *s, stream_seq *out)
 {
     struct store_walk *walk = store_walk_new(s->filters.at, 1);
     int rc = E_AGAIN;
     *out = 0;
     walk->patient = store_read_may_wait(s->cursor);
-    for (uint32_t pages = LAST_PAGES_FIRST; rc == E_AGAIN; pages *= pages < UINT16_MAX ? 2 : 1) {
+    for (uint32_t pages = LAST_PAGES_FIRST; rc == E_AGAIN && pages <= LAST_PAGES_MOST; pages *= 2) {
         rc = subject_walk_on(walk, s->ss, pages, note_newest, out);
         if (rc == 0 && *out == 0) rc = E_NOTFOUND;
         if (rc == E_BUSY) rc = store_read_busy(s->cursor);
@@ -274,6 +355,26 @@ static int last_of_wildcard(struct scan *s, stream_seq *out)
         if (rc == E_AGAIN) rc = last_by_scan(s, 0, out);
     }
     store_walk_free(walk);
+    return rc;
+}
+
+/* last_nearby starts over after each wait, so only a few waits are allowed. */
+static int last_of_wildcard(struct scan *s, stream_seq *out)
+{
+    struct store_cursor *c = s->cursor;
+    uint8_t tries = c->tries;
+    int rc = E_AGAIN;
+    if (row_survey_find(s->ss, s->filters.at, 1) == NULL && tries < STORE_READ_TRIES / 2) {
+        rc = last_nearby(s, out);
+        if (rc == E_BUSY) tries++;
+    }
+    if (rc == E_AGAIN) {
+        struct row_survey *v = row_survey_open(s->ss, s->filters.at, 1);
+        do {
+            rc = last_by_survey(s, v, out);
+        } while (rc == E_AGAIN && !c->patient);
+    }
+    c->tries = tries;
     return rc;
 }
 
@@ -299,17 +400,11 @@ int store_last(struct store_stream *ss,
 {
     stream_seq seq;
     pages_trim(&ss->store->pages);
-    uint8_t tries = c->tries;
-    bool patient = c->patient;
-    c->patient = store_read_may_wait(c);
     int rc = scan_last(ss, filter, upto, c, &seq);
     if (rc == 0) {
         rc = store_read_get(ss, seq, c, out);
         CHECK(rc != E_NOTFOUND);
     }
-    c->patient = patient;
-    /* A search for the newest message starts over each time, so reading a block is no progress. */
-    if (rc == E_BUSY && (upto == 0 || upto >= ss->last)) c->tries = tries + 1;
     return store_read_result(c, rc);
 }
 

@@ -1,7 +1,11 @@
 /* store_subject.c - the functions of store.h that answer from subject rows. Thread: loop. */
+#include <stdlib.h>
+
 #include "store/base/err.h"
+#include "store/store_query.h"
 #include "store/subjects/store_scan.h"
 #include "store/subjects/subject_walk.h"
+#include "store/subjects/row_survey.h"
 
 static struct store_subject subject_of(const struct store_stream *ss, const struct subject_row *row)
 {
@@ -94,6 +98,74 @@ int store_subjects_upto(struct store_stream *ss,
 {
     struct listing l = {.upto = upto, .each_seq = each, .ctx = ctx};
     return subject_walk_on(walk, ss, pages, list_seq, &l);
+}
+
+bool store_lasts(struct store_stream *ss, struct filter_set filters, struct seq_set *out)
+{
+    const struct row_survey *v = row_survey_find(ss, filters.at, filters.count);
+    if (v == NULL || v->walk != NULL) return false;
+    *out = seq_set_copy(&v->lasts);
+    return true;
+}
+
+struct names {
+    struct named {
+        stream_seq last;
+        struct slice subject;
+    } *at;
+    size_t count, max;
+};
+
+static void add_name(void *ctx, const struct subject_row *row)
+{
+    struct names *n = ctx;
+    struct text subject = subject_row_text(row);
+    if (n->count == n->max) {
+        n->max = n->max == 0 ? 64 : n->max * 2;
+        n->at = check_realloc(n->at, n->max * sizeof *n->at);
+    }
+    n->at[n->count++] = (struct named){row->last, slice_copy(subject.at, subject.bytes)};
+}
+
+static int by_last(const void *a, const void *b)
+{
+    const struct named *x = a;
+    const struct named *y = b;
+    return (x->last > y->last) - (x->last < y->last);
+}
+
+static void names_by_walk(struct store_stream *ss, struct text filter, struct writer *out)
+{
+    struct names n = {0};
+    struct store_walk *walk = store_walk_new(&filter, 1);
+    while (subject_walk_on(walk, ss, UINT32_MAX, add_name, &n) == E_AGAIN)
+        continue;
+    store_walk_free(walk);
+    if (n.count != 0) qsort(n.at, n.count, sizeof *n.at, by_last);
+    for (size_t i = 0; i < n.count; i++) {
+        writer_text16(out, subject_bound(n.at[i].subject));
+        slice_release(&n.at[i].subject);
+    }
+    free(n.at);
+}
+
+/* A survey exists only if the walk is long. Reading one block for each match is cheaper then. */
+int store_subject_names(struct store_stream *ss, struct text filter, struct writer *out)
+{
+    const struct row_survey *v = row_survey_find(ss, &filter, 1);
+    if (v == NULL || v->walk != NULL) {
+        names_by_walk(ss, filter, out);
+        return 0;
+    }
+    struct store_cursor cursor = {0};
+    struct store_head head;
+    int rc = 0;
+    for (stream_seq seq = 0; rc == 0 && (seq = seq_set_next(&v->lasts, seq + 1)) != 0;) {
+        rc = store_peek(ss, seq, &cursor, &head);
+        if (rc == 0) writer_text16(out, head.subject);
+    }
+    store_cursor_close(&cursor);
+    return rc;
 }
 
 void store_walk_patient(struct store_walk *walk)

@@ -12,6 +12,7 @@
 #define READ_COST 8 /* A read on the loop, in visits of resident pages. */
 #define TRIES_MAX 3 /* Then the cache is too small to keep what was fetched. */
 #define BUCKETS_AHEAD 64
+#define SKIP_FILTERS_MAX 16 /* With more, finding the next candidate costs more than it saves. */
 
 /* ---- filters become ranges ---- */
 
@@ -86,6 +87,7 @@ struct store_walk *store_walk_new(const struct text *filters, size_t count)
     }
     filter_set_init(&w->wildcards, wildcards, w->range_count);
     free(wildcards);
+    w->skips = w->range_count <= SKIP_FILTERS_MAX;
     merge_ranges(w);
     drop_repeated_literals(w);
     return w;
@@ -100,6 +102,77 @@ void store_walk_free(struct store_walk *w)
     free(w->literals);
     free(w->ranges);
     free(w);
+}
+
+/* ---- skipping subjects that cannot match ---- */
+
+/* A bound in the order of subjects: the bytes of `kept`, then those of `added`. */
+struct candidate {
+    struct text kept, added;
+};
+
+/* Returns the text's first token with the dot after it, if there is one. */
+static struct text first_token(struct text t)
+{
+    const char *dot = t.bytes == 0 ? NULL : memchr(t.at, '.', t.bytes);
+    return kv_text(t.at, dot == NULL ? t.bytes : (size_t)(dot - t.at) + 1);
+}
+
+static bool ends_in_dot(struct text t)
+{
+    return t.bytes != 0 && t.at[t.bytes - 1] == '.';
+}
+
+/* Finds a bound such that the filter matches nothing from `from` up to it. For a.*.x that is a.k.x
+ * from a.k.b on, and the end of the range a.k. from a.k.y on. Returns false if no match is left. */
+static bool next_candidate(struct text filter, struct text from, struct candidate *out)
+{
+    *out = (struct candidate){.kept = from};
+    for (size_t at = 0; filter.bytes != 0 && !text_equal(filter, TEXT(">"));) {
+        struct text want = first_token(filter);
+        struct text have = first_token(kv_text(from.at + at, from.bytes - at));
+        bool any = text_equal(want, TEXT("*")) || text_equal(want, TEXT("*."));
+        if (any && !ends_in_dot(have)) return true;
+        int order = any ? 0 : subject_compare(have, want);
+        if (order < 0) {
+            *out = (struct candidate){.kept = kv_text(from.at, at), .added = want};
+            return true;
+        }
+        if (order == 0) at += have.bytes;
+        if (order > 0 || (any && !ends_in_dot(want))) {
+            if (at != 0) *out = (struct candidate){kv_text(from.at, at - 1), TEXT("/")};
+            return at != 0;
+        }
+        filter = kv_text(filter.at + want.bytes, filter.bytes - want.bytes);
+    }
+    return true;
+}
+
+static struct slice candidate_bytes(struct candidate c, struct slice from)
+{
+    if (c.added.bytes == 0) return slice_ref(from);
+    struct slice bound = slice_alloc(c.kept.bytes + c.added.bytes);
+    memcpy(bound.at, c.kept.at, c.kept.bytes);
+    memcpy(bound.at + c.kept.bytes, c.added.at, c.added.bytes);
+    return bound;
+}
+
+/* Returns where the walk continues after the subjects below `from`; empty if no match is left. */
+static struct slice skip(const struct store_walk *w, struct slice from)
+{
+    struct slice least = {0};
+    if (!w->skips) return slice_ref(from);
+    for (size_t i = 0; i < w->wildcards.count; i++) {
+        struct candidate c;
+        if (!next_candidate(w->wildcards.at[i], subject_bound(from), &c)) continue;
+        struct slice bound = candidate_bytes(c, from);
+        if (subject_below(subject_bound(bound), subject_bound(least))) {
+            slice_release(&least);
+            least = slice_ref(bound);
+        }
+        slice_release(&bound);
+    }
+    return least;
 }
 
 /* ---- walking ---- */
@@ -192,8 +265,10 @@ static int visit_range(const struct visit *v)
             visit_row(v, row);
     }
     slice_release(&w->next);
-    if (more) w->next = slice_ref(p->high);
-    if (!more) w->range++;
+    if (more) w->next = skip(w, p->high);
+    if (w->next.bytes != 0 && subject_below(subject_bound(w->next), r.high)) return 0;
+    slice_release(&w->next);
+    w->range++;
     return 0;
 }
 
@@ -239,20 +314,29 @@ static void ignore_row(void *ctx, const struct subject_row *row)
     (void)row;
 }
 
-bool store_covers(struct store_stream *ss, const struct text *filters, size_t count)
+int subject_walk_covers(struct store_stream *ss, struct filter_set filters, bool patient)
 {
-    if (count != 1) return count == 0;
-    struct text prefix = filter_set_prefix(filters[0]);
-    if (prefix.bytes + 1 != filters[0].bytes || filters[0].at[prefix.bytes] != '>') return false;
-    if (prefix.bytes == 0) return true;
-    struct store_walk *w = store_walk_new(filters, 1);
+    if (filters.count != 1) return filters.count == 0 ? 0 : E_NOTFOUND;
+    struct text filter = filters.at[0];
+    struct text prefix = filter_set_prefix(filter);
+    if (prefix.bytes + 1 != filter.bytes || filter.at[prefix.bytes] != '>') return E_NOTFOUND;
+    if (prefix.bytes == 0) return 0;
+    struct store_walk *w = store_walk_new(&filter, 1);
     struct subject_range inside = w->ranges[0];
     w->ranges[0] = (struct subject_range){.high = inside.low};
     w->ranges[1] = (struct subject_range){.low = inside.high};
     w->range_count = 2;
-    while (w->seen == 0 && subject_walk_on(w, ss, 1, ignore_row, NULL) == E_AGAIN)
-        continue;
-    bool covers = w->seen == 0;
+    w->skips = false;
+    w->patient = patient;
+    int rc = E_AGAIN;
+    while (w->seen == 0 && rc == E_AGAIN)
+        rc = subject_walk_on(w, ss, 1, ignore_row, NULL);
+    if (w->seen != 0) rc = E_NOTFOUND;
     store_walk_free(w);
-    return covers;
+    return rc;
+}
+
+bool store_covers(struct store_stream *ss, const struct text *filters, size_t count)
+{
+    return subject_walk_covers(ss, filter_set_of(filters, count), false) == 0;
 }

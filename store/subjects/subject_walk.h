@@ -1,6 +1,7 @@
 /* subject_walk.h - visits the subjects that match some filters, in parts, while the stream changes.
- * A literal filter is one look-up, and a wildcard filter is the range of its literal prefix. Hash
- * buckets of an older store are all read. Thread: loop. store.h has the public functions. */
+ * A literal filter is one look-up, and a wildcard filter is the range of its literal prefix, without
+ * the pages that a later token rules out. Hash buckets of an older store are all read.
+ * Thread: loop. store.h has the public functions. */
 #pragma once
 
 #include "store/subjects/subject_page.h"
@@ -17,13 +18,14 @@ struct store_walk {
     struct filter_set wildcards;
     struct subject_range *ranges; /* Sorted, without overlaps. */
     size_t range_count;
+    bool skips;   /* Leave out the pages in which no filter can match. */
     bool patient; /* Return E_BUSY instead of reading on the loop. */
     /* The position. Literals come first, then buckets, then ranges. */
     size_t literal, range;
     uint32_t bucket;
     struct slice next; /* The subject at which the range continues; empty at its start. */
     uint32_t tries;    /* E_BUSY results at this position. */
-    uint64_t seen;     /* Subjects inside the ranges, matching or not. Equal on all replicas. */
+    uint64_t seen;     /* Subjects visited inside the ranges, matching or not. */
 };
 
 /* Visits about `pages` pages. Returns 0 at the end, otherwise E_AGAIN or E_BUSY. May evict pages.
@@ -33,3 +35,5 @@ NODISCARD int subject_walk_on(struct store_walk *w,
                               uint32_t pages,
                               void (*each)(void *ctx, const struct subject_row *row),
                               void *ctx);
+/* As store_covers. Returns 0 if the filters cover all subjects, otherwise E_NOTFOUND or E_BUSY. */
+NODISCARD int subject_walk_covers(struct store_stream *ss, struct filter_set filters, bool patient);

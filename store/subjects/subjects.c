@@ -10,11 +10,13 @@
 #include "store/base/err_exit.h"
 #include "store/store_types.h"
 #include "store/subjects/subject_walk.h"
+#include "store/subjects/row_survey.h"
 
 #define LISTED_HISTORY_MAX 64 /* Rows list their sequences up to this max_msgs_per_subject. */
 
 void subjects_close(struct store_stream *ss)
 {
+    row_survey_drop_all(ss);
     subject_buckets_close(ss);
     subject_index_close(ss);
     free(ss->hint.subject);
@@ -25,6 +27,7 @@ void subjects_close(struct store_stream *ss)
 void subjects_clear(struct store_stream *ss)
 {
     struct subjects *s = &ss->subjects;
+    row_survey_drop_all(ss);
     subject_buckets_close(ss);
     subject_index_close(ss);
     /* A flush in progress may be writing pages that were dropped here. */
@@ -51,6 +54,11 @@ void subjects_unreadable(const struct store_stream *ss, int rc)
 uint64_t subjects_hash(const struct store_stream *ss, struct text subject)
 {
     return XXH3_64bits_withSeed(subject.at, subject.bytes, ss->store->hash_seed);
+}
+
+bool subjects_resident(const struct store_stream *ss)
+{
+    return ss->subjects.index.resident == ss->subjects.count || !ss->subjects.durable;
 }
 
 bool subjects_ready(struct store_stream *ss, uint64_t hash, struct text subject)
@@ -81,14 +89,17 @@ static struct subject_edit edit(struct store_stream *ss, uint64_t hash, struct t
 {
     uint32_t bucket;
     ss->store->work.rows++;
-    if (!subject_buckets_locate(&ss->subjects.buckets, hash, &bucket))
-        return subject_index_edit(ss, hash, subject);
-    return subject_buckets_edit(ss, bucket, hash, subject);
+    struct subject_edit e = subject_buckets_locate(&ss->subjects.buckets, hash, &bucket)
+                                ? subject_buckets_edit(ss, bucket, hash, subject)
+                                : subject_index_edit(ss, hash, subject);
+    if (ss->surveys != NULL) row_survey_changing(ss, e.row);
+    return e;
 }
 
 static void commit(struct store_stream *ss, uint64_t hash, struct subject_edit e)
 {
     uint32_t bucket;
+    if (ss->surveys != NULL) row_survey_changed(ss, e.row);
     if (!e.existed) ss->subjects.count++;
     if (e.row->count == 0) ss->subjects.count--;
     if (subject_buckets_locate(&ss->subjects.buckets, hash, &bucket)) {

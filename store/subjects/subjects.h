@@ -34,6 +34,8 @@ void subjects_settled(struct store_stream *ss);
 _Noreturn void subjects_unreadable(const struct store_stream *ss, int rc);
 
 uint64_t subjects_hash(const struct store_stream *ss, struct text subject);
+/* Returns true if no row has to be read. */
+bool subjects_resident(const struct store_stream *ss);
 /* Returns true if the subject's row is resident. Otherwise starts reading it. */
 bool subjects_ready(struct store_stream *ss, uint64_t hash, struct text subject);
 /* Returns NULL if the subject has no messages. The row is valid until the next call. */

@@ -34,6 +34,7 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
         struct command_restore restore;
         struct command_atomic atomic;
         struct command_reply reply;
+        struct command_survey survey;
         struct server_limits server;
     } c;
     if (type == COMMAND_PUBLISH && entry_get_publish(r, &c.publish) == 0) {
@@ -61,6 +62,9 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
         entry_put_restore(w, &c.restore);
     } else if (type == COMMAND_ATOMIC && entry_get_atomic(r, &c.atomic) == 0) {
         entry_put_atomic(w, &c.atomic);
+    } else if (type == COMMAND_SURVEY && entry_get_survey(r, &c.survey) == 0) {
+        entry_put_survey(w, &c.survey);
+        entry_free_survey(&c.survey);
     } else if (type == COMMAND_REPLY && entry_get_reply(r, &c.reply) == 0) {
         entry_put_reply(w, &c.reply);
     } else if (type == COMMAND_SERVER_LIMITS && entry_get_server_limits(r, &c.server) == 0) {

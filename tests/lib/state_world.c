@@ -206,7 +206,10 @@ void state_world_apply_as(struct state_world *w,
     writer_put(&e, commands->base, commands->bytes);
     writer_free(commands);
     w->entries[++w->last] = writer_take(&e);
-    state_apply(w->state, w->last, 1, w->entries[w->last]);
+    state_wait_for_disk(w->state, w->waits);
+    while (!state_apply_some(w->state, (struct store_at){w->last, 1}, w->entries[w->last], UINT64_MAX))
+        step_env_run_all(w->env);
+    if (w->waits) step_env_run_all(w->env);
     store_applied(w->store, state_at(w->state), w->entries[w->last].bytes);
 }
 

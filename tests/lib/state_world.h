@@ -21,6 +21,7 @@ struct state_world {
     bool flushing;
     int64_t allowance; /* As in state_options; it takes effect at the next crash. */
     uint64_t budget;   /* The same for the memory budget. */
+    bool waits;        /* Apply waits for the reader threads, as on a node that has clients. */
     /* the last result, and what the watcher heard since state_world_forget */
     struct apply_result result;
     char detail[512];

@@ -67,6 +67,9 @@ struct api_call {
         char name[24];
         struct command_purge purge; /* its filter lies in json */
         uint64_t purged;
+        uint64_t prepared; /* Streams of a list whose info needs no disk. */
+        bool hurried;  /* Its client will not wait much longer. */
+        bool surveyed; /* Every node has done the survey that its command needs. */
         struct js_consumer *counted;
         struct js_info_subjects subjects;
     } keep;

@@ -8,6 +8,7 @@
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_limits.h"
+#include "broker/js/api/api_prepare.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/pedantic.h"
 #include "broker/js/common/advisory.h"
@@ -25,6 +26,7 @@
 #define CONSUMER_NAMES_PAGE 1024
 #define CONSUMER_LIST_PAGE 256
 #define CONSUMER_NAME_CHARS 8
+#define CONSUMER_SURVEY_NS (4 * NS_PER_S) /* Clients wait 5 s for an answer. */
 
 /* ---- create ---- */
 
@@ -73,7 +75,7 @@ static void consumer_counted(struct js_read *r)
 static void consumer_answer(struct api_call *c, struct consumer *consumer)
 {
     struct api_answer a;
-    if (consumer_counting(consumer) && unreadable_again(c->engine, &c->read)) {
+    if (consumer_counting(consumer) && !c->keep.hurried && unreadable_again(c->engine, &c->read)) {
         c->keep.counted = engine_consumer_ref(consumer->engine);
         c->read.done = consumer_counted;
         return;
@@ -262,13 +264,16 @@ static void consumer_create_local(struct api_call *c,
     consumer_answer(c, existing);
 }
 
-/* How many subjects are looked at to know what waits for it. */
-static uint64_t consumer_looks(const struct stream *s, const struct consumer_config *config)
+/* A watcher of a huge bucket must get its answer in time. It then builds its list afterwards. */
+static bool consumer_local_prepared(struct api_call *c, const struct consumer_config *config)
 {
-    size_t literal = 0;
-    while (literal < config->filter_count && subject_is_literal(config->filters[literal]))
-        literal++;
-    return literal == config->filter_count ? 0 : store_subject_count(s->store);
+    struct consumer_needs needs =
+        consumer_needs_config(config, local_consumer_find(c->stream, config->name));
+    bool late = env_mono(c->engine->o.env).ns - c->since.ns > CONSUMER_SURVEY_NS;
+    if (!late || !needs.lists)
+        return api_prepare_local(&c->read, c->stream, &needs);
+    c->keep.hurried = true;
+    return true;
 }
 
 static void
@@ -282,15 +287,19 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
         api_fail(c, code, "unknown consumer action");
         return;
     }
-    uint64_t looks = consumer_looks(c->stream, config);
     bool local = local_consumer_wanted(c->stream, config) &&
                  stream_consumer(c->stream, config->name) == NULL;
     if (local || local_consumer_find(c->stream, config->name) != NULL) {
-        c->engine->worked += JS_LOOK_BYTES * looks;
-        consumer_create_local(c, action, config);
+        if (consumer_local_prepared(c, config)) {
+            consumer_create_local(c, action, config);
+        } else {
+            consumer_config_free(config);
+        }
         return;
     }
-    if (!api_alone(c, looks)) {
+    struct consumer_needs needs =
+        consumer_needs_config(config, stream_consumer(c->stream, config->name));
+    if (!api_prepare_shared(c, &needs)) {
         consumer_config_free(config);
         return;
     }
@@ -545,17 +554,20 @@ void api_consumer_reset(struct api_call *c)
 {
     struct consumer_reset_body b = {0};
     struct json_in_result result;
+    if (reset_decode(c, &b, &result) != 0) {
+        api_fail(c, JS_INVALID_JSON, result.error);
+        return;
+    }
+    struct consumer_needs needs = consumer_needs_reset(c->consumer, b.seq);
     if (c->consumer->local) {
         struct api_answer a;
+        if (!api_prepare_local(&c->read, c->stream, &needs)) return;
         api_begin(c, &a);
         api_consumer_reset_local(c, &a);
         api_end(c, &a);
         return;
     }
-    if (reset_decode(c, &b, &result) != 0) {
-        api_fail(c, JS_INVALID_JSON, result.error);
-        return;
-    }
+    if (!api_prepare_shared(c, &needs)) return;
     struct command_reset r = {.stream = c->stream->id, .consumer = c->consumer->id, .seq = b.seq};
     entry_put_reset(propose_open(c->engine->o.group, 64), &r);
     api_propose(c, consumer_was_reset);

@@ -1,6 +1,7 @@
 /* api_message.c - STREAM.MSG.GET and STREAM.MSG.DELETE. */
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
+#include "broker/js/api/api_prepare.h"
 #include "broker/js/api/message_find.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/consumer/unreadable.h"
@@ -31,6 +32,7 @@ void api_message_get(struct api_call *c)
         api_fail(c, JS_BAD_REQUEST, "");
         return;
     }
+    if (c->read.resume == 0 && !api_prepare_time(&c->read, c->stream, want.start_ns)) return;
     c->engine->worked += message_cost(c->stream, &want);
     cursor.patient = true;
     cursor.tries = c->read.block_tries;

@@ -5,12 +5,14 @@
 #include "broker/js/api/api.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_limits.h"
+#include "broker/js/api/api_prepare.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/pedantic.h"
 #include "broker/js/common/js_json.h"
 #include "broker/js/common/runtime.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
+#include "store/state/purge.h"
 #include "store/state/sources.h"
 #include "store/state/stream_rules.h"
 
@@ -214,11 +216,29 @@ static void stream_rows(struct api_call *c,
     json_out_array_end(j);
 }
 
+/* Returns false if the request waits for the disk. */
+static bool
+stream_rows_prepared(struct api_call *c, struct text filter, uint64_t offset, uint64_t limit)
+{
+    size_t at = 0;
+    struct stream *s = NULL;
+    for (uint64_t nth = 0; (s = stream_next(c, &at, filter)) != NULL; nth++) {
+        if (nth < offset || nth < c->keep.prepared) continue;
+        if (nth - offset >= limit) break;
+        if (!api_prepare_info(&c->read, s)) return false;
+        (void)store_stream_counts(s->store); /* The stream remembers its first message's time. */
+        c->read.prepare = (struct store_prepare){0};
+        c->keep.prepared = nth + 1;
+    }
+    return true;
+}
+
 static void stream_pages(struct api_call *c, uint64_t limit, bool names)
 {
     struct stream_page page = {0};
     struct api_answer a;
     if (!api_decode(c, &stream_page_table, &page)) return;
+    if (!names && !stream_rows_prepared(c, page.subject, page.offset, limit)) return;
     uint64_t total = 0;
     size_t at = 0;
     while (stream_next(c, &at, page.subject) != NULL)
@@ -266,6 +286,7 @@ void api_stream_info(struct api_call *c)
     struct js_info_subjects *subjects = &c->keep.subjects;
     struct js_info_state how = {
         .deleted = b.deleted_details, .subjects = subjects, .offset = b.offset};
+    if (!api_prepare_info(&c->read, c->stream)) return;
     if (b.subjects_filter.bytes != 0 &&
         !js_info_subjects(subjects, &c->read, c->stream, b.subjects_filter, b.offset))
         return;
@@ -333,5 +354,8 @@ void api_stream_purge(struct api_call *c)
     }
     c->keep.purge = (struct command_purge){
         .stream = c->stream->id, .filter = b.filter, .below = b.seq, .keep = b.keep};
-    stream_purge_propose(c);
+    struct consumer_needs needs = {.counts = !purge_takes_all(&c->keep.purge),
+                                   .lists = true,
+                                   .filters = filter_set_of(&b.filter, 1)};
+    if (api_prepare_shared(c, &needs)) stream_purge_propose(c);
 }

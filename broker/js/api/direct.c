@@ -8,6 +8,7 @@
 
 #include "broker/core/subject.h"
 #include "broker/js/api/api.h"
+#include "broker/js/api/api_prepare.h"
 #include "broker/js/api/direct.h"
 #include "broker/js/api/message_find.h"
 #include "broker/js/api/subject_list.h"
@@ -51,7 +52,7 @@ struct direct_answer {
     uint64_t pending, bytes;
     stream_seq last;
     bool batch, unreadable;
-    bool waits; /* its subjects aren't all found: it is done again */
+    bool waits; /* The request waits for a search, and is run again. */
     int later; /* E_BUSY, E_AGAIN: it goes on later; else 0 */
 };
 
@@ -178,8 +179,12 @@ static int batch_count(struct direct_answer *a)
     uint64_t most = store_count_part(ss), count;
     if (rest->from >= rest->to) return 0;
     if (part.to - part.from > most) part.to = part.from + most;
-    int rc = store_count_span(ss, part, &a->want.next_by, 1, &count);
+    struct store_visit visit = {part, filter_set_of(&a->want.next_by, 1), STORE_NEED_HEADS,
+                                UINT64_MAX};
+    int rc = store_prepare_visit(ss, &visit, &d->read.prepare);
+    if (rc == 0) rc = store_count_span(ss, part, &a->want.next_by, 1, &count);
     if (rc != 0) return rc;
+    d->read.prepare = (struct store_prepare){0};
     a->pending += part.from < d->read.resume ? -count : count;
     rest->from = part.to;
     return rest->from < rest->to ? E_AGAIN : 0;
@@ -200,6 +205,7 @@ static int batch_begin(struct direct_answer *a)
         rc = store_count_some(a->stream->store, from, &w->next_by, w->next_by.bytes != 0 ? 1 : 0,
                               store_count_part(a->stream->store), &a->pending, &d->uncounted);
     d->begun = rc == 0;
+    d->read.prepare = (struct store_prepare){0};
     return rc != 0 ? rc : batch_count(a);
 }
 
@@ -388,6 +394,24 @@ static void direct_multi(struct direct_answer *a)
 
 /* ---- a request ---- */
 
+/* Returns false if the request waits until its start is found and its batch is counted. */
+static bool direct_prepared(struct direct_answer *a)
+{
+    struct direct_call *d = a->call;
+    const struct message_want *w = &a->want;
+    if (d->begun || d->read.resume != 0) return true;
+    if (w->multi_last.count != 0) return api_prepare_time(&d->read, a->stream, w->up_to_ns);
+    if (w->batch == 0) return api_prepare_time(&d->read, a->stream, w->start_ns);
+    struct consumer_needs needs = {
+        .counts = true,
+        .policy =
+            w->start_ns != MESSAGE_NO_TIME ? DELIVER_BY_START_TIME : DELIVER_BY_START_SEQUENCE,
+        .from = w->seq,
+        .start_ns = w->start_ns,
+        .filters = filter_set_of(&w->next_by, w->next_by.bytes != 0 ? 1 : 0)};
+    return api_prepare_local(&d->read, a->stream, &needs);
+}
+
 /* 0: answered. E_BUSY, E_AGAIN: it goes on later. E_CORRUPT: a message can't be read, and nothing
  * was sent. */
 static int direct_answer(struct direct_call *d, struct stream *s)
@@ -410,6 +434,8 @@ static int direct_answer(struct direct_call *d, struct stream *s)
     if (refused == NULL && !message_want_valid(&a.want)) refused = "408 Bad Request";
     if (refused != NULL) {
         direct_status(d, refused);
+    } else if (!direct_prepared(&a)) {
+        a.waits = true;
     } else if (a.want.multi_last.count != 0) {
         direct_multi(&a);
     } else {

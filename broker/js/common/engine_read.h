@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/js/common/js.h"
+#include "store/store_prepare.h"
 
 /* A linearizable read: done runs when this node's state holds all that was acknowledged before. One
  * round serves all reads of a turn. */
@@ -15,6 +16,8 @@ struct js_read {
     uint64_t block; /* that must be read first; 0: any */
     uint8_t block_tries;
     stream_seq resume; /* where its scan goes on; 0: it begins */
+    struct store_prepare prepare; /* See api_prepare.h. */
+    bool surveys;                 /* It waits for a survey that takes several loop iterations. */
 };
 void engine_read(struct js_account *ja, struct js_read *r);
 /* While nobody leads, all who ask wait: is that enough? Then who comes is not answered. */

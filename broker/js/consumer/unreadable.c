@@ -19,11 +19,13 @@
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/unreadable.h"
+#include "store/base/err.h"
 #include "store/base/logger.h"
 
 #define UNREADABLE_AGAIN_NS (100 * NS_PER_MS)
 #define UNREADABLE_TRIES 45
 #define UNREADABLE_HELD_MAX 1024 /* deliveries of one consumer; what is beyond comes back later */
+#define UNREADABLE_AHEAD 16       /* Messages of a held delivery that are fetched at a time. */
 #define UNREADABLE_LOG_NS (60 * NS_PER_S)
 
 static void again(struct env_timer *t)
@@ -145,6 +147,19 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     return true;
 }
 
+/* The messages of a filtered consumer may each lie in another block. */
+static void fetch_ahead(const struct js_consumer *jc, const struct unreadable_held *h)
+{
+    struct store_cursor cursor = {.patient = true};
+    struct store_msg m;
+    for (size_t i = h->from + 1; i < h->count && i <= h->from + UNREADABLE_AHEAD; i++) {
+        cursor.tries = 0;
+        int rc = store_get(jc->consumer->stream->store, h->items[i].sseq, &cursor, &m);
+        if (rc != 0 && rc != E_BUSY) break;
+    }
+    store_cursor_close(&cursor);
+}
+
 /* This node may have stood still during a first read, but hardly again during the next: then it is
  * the others who take longer than ack_wait allows, and would for ever. */
 void unreadable_release(struct js_consumer *jc)
@@ -161,6 +176,7 @@ void unreadable_release(struct js_consumer *jc)
                                    .count = h->count - h->from};
         h->from += deliver_out(jc, &d);
         if (h->from < h->count) {
+            if (jc->cursor.tries != 0) fetch_ahead(jc, h);
             unreadable_consumer(jc);
             return;
         }

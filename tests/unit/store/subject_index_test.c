@@ -148,6 +148,29 @@ static void a_rare_subject_is_found_without_reading_other_blocks(void **state)
     end();
 }
 
+static void a_reader_of_a_rare_subject_fetches_only_its_next_blocks(void **state)
+{
+    (void)state;
+    struct store_cursor c = {.patient = true};
+    struct store_msg m;
+    unsigned found = 0;
+    unsigned waits = 0;
+    begin(MIB(64), 0, true);
+    for (unsigned i = 1; i <= 40000; i++)
+        append(i % 1000 == 1 ? name("rare", 1, 0) : name("often", i % 500, 0), 100);
+    restart();
+    for (stream_seq from = 1; found < 40;) {
+        int rc = store_next(w.ss, &from, &TEXT("rare.>"), 1, 1000, &c, &m);
+        found += rc == 0;
+        waits += rc == E_BUSY;
+        step_env_run_all(w.env);
+    }
+    assert_in_range(waits, 2, 10);
+    assert_in_range(w.store->blocks.by_number.count, 40, 45);
+    store_cursor_close(&c);
+    end();
+}
+
 static void large_messages_are_found_and_removed_unread(void **state)
 {
     (void)state;
@@ -343,7 +366,7 @@ static void a_wide_count_is_cut_alike_during_and_after_the_upgrade(void **state)
         struct store_span rest;
         uint64_t count;
         assert_int_equal(store_count_some(w.ss, 5, &TEXT("key.*.3"), 1, 1000, &count, &rest), 0);
-        assert_true(count == 0 && rest.from == 5 && rest.to == KEYS + 1);
+        assert_true(count == KEYS / 10 - 1 && rest.from == rest.to);
         assert_int_equal(store_count_some(w.ss, 5, &TEXT("key.>"), 1, 1000, &count, &rest), 0);
         assert_true(count == KEYS - 4 && rest.from == rest.to);
         for (int i = 0; i < 30; i++)
@@ -358,6 +381,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wildcard_with_a_prefix_costs_the_same_in_a_large_bucket),
         cmocka_unit_test(a_rare_subject_is_found_without_reading_other_blocks),
+        cmocka_unit_test(a_reader_of_a_rare_subject_fetches_only_its_next_blocks),
         cmocka_unit_test(large_messages_are_found_and_removed_unread),
         cmocka_unit_test(apply_that_waits_reads_nothing_on_the_loop),
         cmocka_unit_test(apply_stops_waiting_for_a_row_that_cannot_be_read),

@@ -2,6 +2,7 @@
  *
  * Each request runs on a stream of SMALL and of ten times as many messages, with all the background
  * pieces that it causes. The most work of any one entry (state_work) may grow only up to a bound.
+ * Each request also runs after a restart, when nothing is in memory, and must not read on the loop.
  */
 #include "tests/unit/store/state/world.h"
 
@@ -9,13 +10,14 @@
 
 #include "store/state/level.h"
 
-#define SMALL 4000
+#define SMALL 5000
 #define ALLOWANCE 512    /* Both sizes take several pieces. */
-#define WORK_BOUND 16000 /* A scan of the larger stream counts 40,000 or more. */
+#define WORK_BOUND 20000 /* A walk over the larger stream's subjects counts 28,000. */
 #define KEYS "\"subjects\":[\"s.>\"],\"allow_rollup_hdrs\":true,\"allow_msg_ttl\":true"
 
 static uint64_t most; /* Of the entries since the stream was filled. */
 static uint64_t seen;
+static uint64_t loop_reads; /* Of the last request. */
 
 static void note_entry(void)
 {
@@ -28,6 +30,18 @@ static void apply(struct writer *commands)
 {
     state_world_apply(&w, commands);
     note_entry();
+}
+
+/* Proposes the parts of a survey, as broker/js/api/api_prepare.c does. */
+static void survey(struct stream *s, const char *filter)
+{
+    struct text text = text_of(filter);
+    do {
+        struct writer commands;
+        writer_init(&commands, 0);
+        entry_put_survey(&commands, &(struct command_survey){s->id, &text, 1});
+        apply(&commands);
+    } while (w.result.rest.from != 0);
 }
 
 static void update(const char *members)
@@ -96,6 +110,7 @@ static void purge(struct stream *s, const struct request *r)
     struct command_purge p = {.stream = s->id, .filter = text_of(r->text)};
     if (r->flags == 1) p.below = stream_counts(s).last / 2 + 1;
     if (r->flags == 2) p.keep = 1;
+    if (p.filter.bytes != 0) survey(s, r->text);
     do {
         struct writer commands;
         writer_init(&commands, 0);
@@ -110,6 +125,34 @@ static void purge(struct stream *s, const struct request *r)
 static void create(struct stream *s, const struct request *r)
 {
     (void)add_consumer(s, "c", r->text);
+}
+
+/* The flags are the number of messages in percent, which the consumer must count. */
+static void create_wide(struct stream *s, const struct request *r)
+{
+    char members[200];
+    snprintf(members, sizeof members, "\"filter_subject\":\"*.*.*\",%s", r->text);
+    survey(s, "*.*.*");
+    struct consumer *c = add_consumer(s, "c", members);
+    while (consumer_counting(c)) {
+        (void)state_world_expire(&w, s, 4096);
+        note_entry();
+    }
+    assert_int_equal(c->num_pending * 100 / stream_counts(s).msgs, r->flags);
+}
+
+static void mirror(struct stream *s, const struct request *r)
+{
+    char json[200];
+    snprintf(json, sizeof json, "{\"name\":\"M\",\"mirror\":{\"name\":\"S\",%s}}", r->text);
+    struct stream *copy = stream(json);
+    while (stream_source_info(copy, 0, s).due) {
+        struct writer commands;
+        writer_init(&commands, 0);
+        entry_put_copy(&commands, &(struct command_copy){.stream = copy->id, .max = 1000});
+        apply(&commands);
+    }
+    assert_int_equal(stream_counts(copy).msgs * 100 / stream_counts(s).msgs, r->flags);
 }
 
 static void delete_first(struct stream *s, const struct request *r)
@@ -171,6 +214,7 @@ static const struct request requests[] = {
     {"purge but one", purge, "", 2, 0},
     {"purge a subject", purge, "s.hot", 0, 50},
     {"purge a subject but one", purge, "s.hot", 2, 50},
+    {"purge a wide filter but one", purge, "*.*.*", 2, 50},
     {"purge a few keys", purge, "s.g7.*", 0, 100},
     {"delete a message", delete_first, "", 0, 100},
     {"consume all", create, "\"deliver_policy\":\"all\"", 0, 100},
@@ -183,15 +227,22 @@ static const struct request requests[] = {
      "\"filter_subjects\":[\"s.hot\",\"s.g7.*\"],\"deliver_policy\":\"by_start_sequence\",\"opt_"
      "start_seq\":4000",
      0, 100},
+    {"count a wide filter", create_wide, "\"deliver_policy\":\"all\"", 50, 100},
+    {"consume the last of all keys", create_wide, "\"deliver_policy\":\"last_per_subject\"", 50,
+     100},
+    {"consume from a time", create_wide,
+     "\"deliver_policy\":\"by_start_time\",\"opt_start_time\":\"2001-01-01T00:00:00Z\"", 50, 100},
+    {"mirror a subject", mirror, "\"filter_subject\":\"s.hot\"", 50, 100},
     {"delete consumers", leave, "\"ack_policy\":\"explicit\",\"filter_subject\":\"s.hot\"", 0, 50},
     {"ack all", ack_all, "\"ack_policy\":\"all\"", 0, 0},
 };
 
-static uint64_t most_work(const struct request *r, unsigned count)
+static uint64_t most_work(const struct request *r, unsigned count, bool cold)
 {
     struct writer commands;
     state_world_open(&w);
     w.allowance = ALLOWANCE;
+    w.budget = MIB(256);
     state_world_crash(&w);
     writer_init(&commands, 0);
     entry_put_level(&commands, &(struct command_level){LEVEL_BULK});
@@ -199,13 +250,18 @@ static uint64_t most_work(const struct request *r, unsigned count)
     struct stream *s = stream("{\"name\":\"S\"," KEYS "}");
     fill(s, count);
     state_world_flush(&w);
+    if (cold) state_world_crash(&w);
+    s = state_stream(w.state, TEXT("A"), TEXT("S"));
+    w.waits = true;
     seen = state_work(w.state);
     most = 0;
+    loop_reads = store_work(w.store).loop_reads;
     r->run(s, r);
     while (state_world_expire(&w, s, 4096) != 0)
         note_entry();
     uint64_t percent = (stream_counts(s).msgs * 100 + count / 2) / count;
     if (percent != (uint64_t)r->left_percent) fail_msg("%s: %d %% are left", r->name, (int)percent);
+    loop_reads = store_work(w.store).loop_reads - loop_reads;
     state_world_close(&w);
     return most;
 }
@@ -215,16 +271,29 @@ static void work_does_not_follow_the_stream(void **state)
     (void)state;
     unsigned failed = 0;
     for (const struct request *r = requests; r < ARRAY_END(requests); r++) {
-        uint64_t small = most_work(r, SMALL);
-        uint64_t large = most_work(r, 10 * SMALL);
+        uint64_t small = most_work(r, SMALL, false);
+        uint64_t large = most_work(r, 10 * SMALL, false);
         print_message("%-32s %7d %7d\n", r->name, (int)small, (int)large);
         failed += large > 2 * small && large > WORK_BOUND;
     }
     assert_int_equal(failed, 0);
 }
 
+static void no_request_reads_on_the_loop(void **state)
+{
+    (void)state;
+    unsigned failed = 0;
+    for (const struct request *r = requests; r < ARRAY_END(requests); r++) {
+        (void)most_work(r, 3 * SMALL, true);
+        if (loop_reads != 0) print_message("%-32s %7d reads\n", r->name, (int)loop_reads);
+        failed += loop_reads != 0;
+    }
+    assert_int_equal(failed, 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(work_does_not_follow_the_stream)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(work_does_not_follow_the_stream),
+                                       cmocka_unit_test(no_request_reads_on_the_loop)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-#include "store/state/seq_set.h"
+#include "store/base/seq_set.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,8 @@
 #define BITMAP_BYTES (CHUNK_SPAN / 8)
 #define OFFSETS_MAX 2048 /* Beyond this, inserting into the sorted array gets slow. */
 
-/* The members in [base, base + CHUNK_SPAN). Exactly one of `offsets` and `bits` is set. */
+/* The members in [base, base + CHUNK_SPAN). Exactly one of `offsets` and `bits` is set.
+ * No chunk is empty. */
 struct seq_chunk {
     stream_seq base;
     uint32_t count, max;
@@ -131,6 +132,69 @@ bool seq_set_add(struct seq_set *s, stream_seq seq)
     c->count++;
     s->count++;
     return true;
+}
+
+static size_t chunk_bytes(const struct seq_chunk *c)
+{
+    return c->bits != NULL ? BITMAP_BYTES : c->max * sizeof *c->offsets;
+}
+
+static bool chunk_remove(struct seq_chunk *c, uint32_t offset)
+{
+    if (c->bits != NULL) {
+        uint64_t bit = UINT64_C(1) << offset % 64;
+        if ((c->bits[offset / 64] & bit) == 0) return false;
+        c->bits[offset / 64] &= ~bit;
+    } else {
+        uint32_t at = chunk_rank(c, offset);
+        if (at == c->count || c->offsets[at] != offset) return false;
+        memmove(&c->offsets[at], &c->offsets[at + 1], (c->count - at - 1) * sizeof *c->offsets);
+    }
+    c->count--;
+    return true;
+}
+
+bool seq_set_remove(struct seq_set *s, stream_seq seq)
+{
+    size_t at = chunk_index(s, seq);
+    if (at == s->chunk_count || s->chunks[at].base > seq) return false;
+    struct seq_chunk *c = &s->chunks[at];
+    if (!chunk_remove(c, (uint32_t)(seq - c->base))) return false;
+    s->count--;
+    if (c->count != 0) return true;
+    s->bytes -= chunk_bytes(c);
+    free(c->offsets);
+    free(c->bits);
+    memmove(c, c + 1, (--s->chunk_count - at) * sizeof *c);
+    return true;
+}
+
+static void *copy_of(const void *at, size_t bytes)
+{
+    return at == NULL ? NULL : memcpy(check_realloc(NULL, bytes), at, bytes);
+}
+
+struct seq_set seq_set_copy(const struct seq_set *s)
+{
+    struct seq_set copy = *s;
+    copy.chunks = copy_of(s->chunks, s->chunk_max * sizeof *s->chunks);
+    for (size_t i = 0; i < s->chunk_count; i++) {
+        const struct seq_chunk *c = &s->chunks[i];
+        copy.chunks[i].offsets = copy_of(c->offsets, chunk_bytes(c));
+        copy.chunks[i].bits = copy_of(c->bits, chunk_bytes(c));
+    }
+    return copy;
+}
+
+stream_seq seq_set_last(const struct seq_set *s)
+{
+    if (s->chunk_count == 0) return 0;
+    const struct seq_chunk *c = &s->chunks[s->chunk_count - 1];
+    if (c->bits == NULL) return c->base + c->offsets[c->count - 1];
+    uint64_t word = CHUNK_SPAN / 64 - 1;
+    while (c->bits[word] == 0)
+        word--;
+    return c->base + word * 64 + 63 - (unsigned)__builtin_clzll(c->bits[word]);
 }
 
 stream_seq seq_set_next(const struct seq_set *s, stream_seq from)

@@ -21,6 +21,11 @@ struct seq_set {
 void seq_set_free(struct seq_set *s);
 /* Returns false if seq was a member already. */
 bool seq_set_add(struct seq_set *s, stream_seq seq);
+/* Returns false if seq was no member. */
+bool seq_set_remove(struct seq_set *s, stream_seq seq);
+struct seq_set seq_set_copy(const struct seq_set *s);
+/* Returns the largest member, or 0. */
+stream_seq seq_set_last(const struct seq_set *s);
 /* Returns the smallest member that is at least `from`, or 0. */
 stream_seq seq_set_next(const struct seq_set *s, stream_seq from);
 static inline bool seq_set_has(const struct seq_set *s, stream_seq seq)

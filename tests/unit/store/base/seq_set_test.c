@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "store/state/seq_set.h"
+#include "store/base/seq_set.h"
 
 enum { SPAN = 300000 };
 

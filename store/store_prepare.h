@@ -1,0 +1,70 @@
+/* store_prepare.h - does the slow part of an operation beforehand, in parts and without blocking.
+ *
+ * Each function prepares one operation of store.h: it has the reader threads fetch what the
+ * operation will read, and surveys the subjects that it would walk. It changes no outcome. It
+ * returns 0 when the operation is cheap, E_AGAIN when it has done its share of a loop iteration,
+ * and E_BUSY when it waits for a reader. The caller then calls it again with the same arguments.
+ * A read that fails, or a cache that is too small, ends the waiting: the operation then reads on
+ * the loop and reports the error. Thread: loop. Source: store.md 7. */
+#pragma once
+
+#include "store/store.h"
+
+/* The position of one preparation. Zero it before the first call. */
+struct store_prepare {
+    stream_seq at;  /* The next sequence to prepare; 0 at the start. */
+    uint64_t bytes; /* Of the blocks that are prepared. */
+    uint8_t tries;  /* Waits at this position. */
+    bool for_apply; /* Set by the caller: store_reading is true until the reads finish. */
+};
+
+/* What an operation needs of the messages that it visits. */
+enum store_need {
+    STORE_NEED_MAP,     /* Which sequences are live. */
+    STORE_NEED_HEADS,   /* Their subjects and sizes. */
+    STORE_NEED_ROWS,    /* Their subjects' rows too, as a removal does. */
+    STORE_NEED_PAYLOADS /* The whole messages. */
+};
+struct store_visit {
+    struct store_span span;
+    struct filter_set filters;
+    enum store_need need;
+    uint64_t bytes_max; /* The operation stops after about this many bytes of messages. */
+};
+
+/* Prepares a scan or a removal of the matching messages in a span. */
+NODISCARD int
+store_prepare_visit(struct store_stream *ss, const struct store_visit *v, struct store_prepare *p);
+/* Prepares store_count_some, with store_count_part as its limit. */
+NODISCARD int store_prepare_count(struct store_stream *ss,
+                                  stream_seq from,
+                                  struct filter_set filters,
+                                  struct store_prepare *p);
+/* Prepares store_lasts and store_tally. */
+NODISCARD int
+store_prepare_lasts(struct store_stream *ss, struct filter_set filters, struct store_prepare *p);
+/* Prepares store_subject_names, and removing those subjects' last messages. The subjects must be
+ * few, and store_prepare_lasts must have returned 0. For apply only. */
+NODISCARD int
+store_prepare_names(struct store_stream *ss, struct text filter, struct store_prepare *p);
+/* Prepares store_last_seq. */
+NODISCARD int
+store_prepare_last(struct store_stream *ss, struct text filter, struct store_prepare *p);
+/* Prepares store_seq_at, and reading the message that it finds. */
+NODISCARD int store_prepare_time(struct store_stream *ss, int64_t ns, struct store_prepare *p);
+/* Prepares store_stream_counts. */
+NODISCARD int store_prepare_counts(struct store_stream *ss, struct store_prepare *p);
+
+/* ---- a survey that all replicas do in step, one part for each command ---- */
+
+/* Returns 0 if no replica has much left to do for store_prepare_lasts (`lists`) or
+ * store_prepare_count with these filters, and E_AGAIN if they should do another part. */
+NODISCARD int store_survey_shared(struct store_stream *ss,
+                                  struct filter_set filters,
+                                  bool lists,
+                                  struct store_prepare *p);
+/* Prepares store_survey_part. */
+NODISCARD int
+store_prepare_part(struct store_stream *ss, struct filter_set filters, struct store_prepare *p);
+/* Notes that every replica has done another part. Returns true if no part is left. */
+bool store_survey_part(struct store_stream *ss, struct filter_set filters);
