@@ -51,6 +51,7 @@
     X(STORE_CLEANER_UNCONDITIONAL, "the cleaner moves also what is dead", "unit store_model_test") \
     X(MEND_INCOMPLETE, "a repaired block forgets what the peer's copy lacks", "unit damage_test") \
     X(CHECKPOINT_UNREAD, "a copy of the state is given away with blocks that are damaged", "unit damage_test") \
+    X(BULK_AT_ONCE, "a rollup removes all its messages in one command", "unit work_test; sim bulk 1") \
     X(EMPTIED_FORMS, "a node that lost its store forms a new cluster", "unit bootstrap_test") \
     X(FULL_DISK_TAKEN, "publishes are taken although the disks are full", "unit disk_watch_test") \
     X(EVICT_DIRTY, "a dirty page is evicted", "unit store_model_test")
@@ -104,6 +105,7 @@ extern enum bug_number bug_planted; /* set before main */
 #define BUG_STORE_CLEANER_UNCONDITIONAL BUG(STORE_CLEANER_UNCONDITIONAL)
 #define BUG_MEND_INCOMPLETE BUG(MEND_INCOMPLETE)
 #define BUG_CHECKPOINT_UNREAD BUG(CHECKPOINT_UNREAD)
+#define BUG_BULK_AT_ONCE BUG(BULK_AT_ONCE)
 #define BUG_EMPTIED_FORMS BUG(EMPTIED_FORMS)
 #define BUG_FULL_DISK_TAKEN BUG(FULL_DISK_TAKEN)
 #define BUG_EVICT_DIRTY BUG(EVICT_DIRTY)

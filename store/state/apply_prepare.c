@@ -2,6 +2,7 @@
  * while apply is paused, so every call lists the same needs and skips those that are met. */
 #include "store/state/apply_prepare.h"
 
+#include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
 #include "store/state/consumer_needs.h"
@@ -119,6 +120,7 @@ static void expire_needs(struct needs *n, struct reader fields)
     struct stream *s = NULL;
     if (entry_get_expire(fields, &c) == 0) s = state_stream_by_id(n->state, c.stream);
     if (s == NULL) return;
+    if (next_need(n)) tried(n, apply_clock_ready(s, c.max) ? 0 : E_BUSY);
     int64_t allowance = n->state->allowance;
     bulk_allow(n->state); /* As the command will. */
     if (bulk_removal_first(s, &filter, &span)) need_rollup(n, s, filter, span);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
@@ -162,7 +163,7 @@ bool bulk_remove_subject(struct stream *s, struct text subject, stream_seq below
         int rc = store_subject_first(s->store, subject, &seq);
         apply_read(rc);
         if (rc != 0 || seq >= below) return true;
-        if (count >= BULK_ALWAYS && !bulk_allowed(s)) return false;
+        if (count >= BULK_ALWAYS && !bulk_allowed(s) && !BUG_BULK_AT_ONCE) return false;
         if (!apply_remove(s, seq, &subject)) return true;
     }
 }

@@ -58,6 +58,7 @@ static bool as_process(struct sim_env *e, void (*fn)(void *ctx), void *ctx)
     if (e->begins != NULL) e->begins(e);
     fn(ctx);
     run_defers(e);
+    if (e->ends != NULL) e->ends(e);
     s->running = NULL;
     return true;
 }

@@ -20,6 +20,7 @@ struct sim_env {
     uint64_t mono_base_ns;
     struct list defers;
     void (*begins)(struct sim_env *e); /* a turn; NULL: nobody cares */
+    void (*ends)(struct sim_env *e);   /* After a turn that it survived; may be NULL. */
     void (*died)(struct sim_env *e);   /* after sim_die ended it */
     void *owner;
 };

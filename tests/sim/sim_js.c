@@ -41,6 +41,12 @@ static void begins(struct sim_env *e)
 {
     struct js_node *n = e->owner;
     if (n->node != NULL) node_guard(n->node);
+    sim_js_bound_begin(n);
+}
+
+static void ends(struct sim_env *e)
+{
+    sim_js_bound_check(e->owner);
 }
 
 static void fill_options(struct js_node *n)
@@ -84,6 +90,8 @@ static void fill_options(struct js_node *n)
         .restart = restart,
         .ctx = n,
     };
+    if (w->bulk) o->budget_bytes = MIB(160) * n->number;
+    if (w->bulk) o->apply_work = 0;
     accounts_global(o->broker.accounts)->jetstream = true;
     broker_make_id(o->env, o->broker.server_id);
 }
@@ -143,6 +151,7 @@ static void start_node(struct js_node *n)
     n->env = sim_env_new(w->sim, &n->disk, n->number);
     n->env->owner = n;
     n->env->begins = begins;
+    n->env->ends = ends;
     n->env->died = died;
     if (!w->calm && sim_chance(w->sim, 100)) n->disk.die_in = sim_between(w->sim, 1, 15);
     if (!sim_env_call(n->env, open_node, n)) return;
@@ -326,4 +335,18 @@ void sim_js_run(struct sim *s, unsigned nodes)
         "%llu acknowledged, %llu consumed, %llu reads, %llu swaps, %llu without an answer in time",
         (unsigned long long)w->acked, (unsigned long long)w->consumed, (unsigned long long)w->reads,
         (unsigned long long)w->swaps, (unsigned long long)w->timeouts);
+}
+
+void sim_js_bulk_run(struct sim *s, unsigned nodes)
+{
+    struct js_world *w = check_alloc(sizeof *w);
+    w->sim = s;
+    w->nodes = nodes == 0 ? 3 : nodes > JS_NODES ? JS_NODES : nodes;
+    w->log_bytes_max = GIB(1);
+    w->bulk = w->calm = true;
+    build(w);
+    sim_run(s, START_NS); /* The cluster forms and reaches its feature level. */
+    sim_js_work_start(w);
+    if (!comes(w, is_idle, CHECK_NS)) sim_fail(s, "the bulk requests did not end");
+    sim_trace(s, "at most %llu units of work in a loop iteration", (unsigned long long)w->work_most);
 }

@@ -24,6 +24,8 @@ struct js_node {
     struct node *node;
     struct node_options options;
     bool stopping, restarting;
+    bool counted;              /* The node had a state when this loop iteration began. */
+    uint64_t work, loop_reads; /* Its counts at that time. */
 };
 /* What clients know of one value: the number in its payload. */
 struct js_value {
@@ -37,6 +39,8 @@ struct js_world {
     struct sim *sim;
     struct sim_net *net;
     unsigned nodes, adopted;
+    bool bulk;          /* Scenario `bulk`: much data and no faults. */
+    uint64_t work_most; /* Of one loop iteration of any node. */
     bool fills;      /* disks may be full */
     unsigned rotten; /* the node with the bad disk; 0: none has one */
     uint64_t log_bytes_max;
@@ -53,6 +57,10 @@ struct js_world {
 };
 
 void sim_js_run(struct sim *s, unsigned nodes);
+void sim_js_bulk_run(struct sim *s, unsigned nodes);
+/* sim_js_bound.c: call them before and after each loop iteration of a node. */
+void sim_js_bound_begin(struct js_node *n);
+void sim_js_bound_check(struct js_node *n);
 /* sim_rot.c: the bad disk damages something */
 void sim_js_rot(struct js_world *w);
 /* sim_js_actor.c: clients on a machine of their own */

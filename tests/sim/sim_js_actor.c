@@ -165,6 +165,12 @@ static void start_actors(void *ctx)
 {
     static const struct actor_role *const roles[] = {&setter_up, &sim_js_publisher, &sim_js_reader,
                                                      &sim_js_consumer, &sim_js_swapper, &sim_js_retain_publisher, &sim_js_retain_consumer, &sim_js_retain_drainer, &sim_js_retain_auditor};
+    const struct js_world *w = ctx;
+    if (w->bulk) {
+        ready = true;
+        start_actor(ctx, &sim_js_bulk_client);
+        return;
+    }
     for (size_t r = 0; r < ARRAY_COUNT(roles); r++) {
         for (unsigned i = 0; i < roles[r]->count; i++)
             start_actor(ctx, roles[r]);

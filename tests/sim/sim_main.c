@@ -31,6 +31,7 @@ struct scenario {
     void (*run)(struct sim *s, unsigned nodes); /* nodes 0: the seed decides */
 };
 static const struct scenario scenarios[] = {
+    {"bulk", sim_js_bulk_run},
     {"cluster", sim_cluster_run},
     {"log", sim_log_run},
     {"node", sim_js_run},
