@@ -6,9 +6,8 @@
 #include "store/store_types.h"
 #include "store/subjects/subject_walk.h"
 
-#define COMPLETE_MAX 8           /* Surveys of one stream that are kept for the next request. */
-#define UNUSED_NS (5 * NS_PER_S) /* A survey slows down publishing, so an unused one is dropped.   \
-                                  */
+#define COMPLETE_MAX 8           /* Surveys of a stream that are kept for the next request. */
+#define UNUSED_NS (5 * NS_PER_S) /* A survey slows down publishing, so it must not stay. */
 #define CHANGES_PER_CHECK 1024
 #define STEP_PAGES 8
 #define PAGE_ROWS 4 /* Visiting a page, or a literal filter, counts as this many rows. */
@@ -139,6 +138,7 @@ void row_survey_changing(struct store_stream *ss, const struct subject_row *row)
 
 void row_survey_changed(struct store_stream *ss, const struct subject_row *row)
 {
+    CHECK(ss->surveys != NULL);
     for (struct row_survey *v = ss->surveys; v != NULL; v = v->next) {
         if (row->count != 0 && filter_set_match(&v->filters, subject_row_text(row))) visit(v, row);
         if (v->lasts.bytes != v->charged) charge(v, ss);
