@@ -124,6 +124,8 @@ struct unreadable_held {
     struct unreadable_held *next;
     uint64_t request;
     size_t from, count;
+    size_t fetched; /* The items below this one were fetched ahead. */
+    uint8_t tries;  /* The waits for item `from`. The consumer's cursor may be closed meanwhile. */
     struct state_item items[];
 };
 
@@ -147,14 +149,16 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     return true;
 }
 
-/* The messages of a filtered consumer may each lie in another block. */
-static void fetch_ahead(const struct js_consumer *jc, const struct unreadable_held *h)
+/* The messages of a filtered consumer may each lie in another block. Each is fetched once: in a
+ * small cache, repeated fetches would evict the block that the delivery waits for. */
+static void fetch_ahead(const struct js_consumer *jc, struct unreadable_held *h)
 {
     struct store_cursor cursor = {.patient = true};
     struct store_msg m;
-    for (size_t i = h->from + 1; i < h->count && i <= h->from + UNREADABLE_AHEAD; i++) {
+    if (h->fetched <= h->from) h->fetched = h->from + 1;
+    for (; h->fetched < h->count && h->fetched <= h->from + UNREADABLE_AHEAD; h->fetched++) {
         cursor.tries = 0;
-        int rc = store_get(jc->consumer->stream->store, h->items[i].sseq, &cursor, &m);
+        int rc = store_get(jc->consumer->stream->store, h->items[h->fetched].sseq, &cursor, &m);
         if (rc != 0 && rc != E_BUSY) break;
     }
     store_cursor_close(&cursor);
@@ -174,7 +178,9 @@ void unreadable_release(struct js_consumer *jc)
                                    .request = h->request,
                                    .items = h->items + h->from,
                                    .count = h->count - h->from};
+        jc->cursor.tries = h->tries;
         h->from += deliver_out(jc, &d);
+        h->tries = jc->cursor.tries;
         if (h->from < h->count) {
             if (jc->cursor.tries != 0) fetch_ahead(jc, h);
             unreadable_consumer(jc);
