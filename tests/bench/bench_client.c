@@ -1,7 +1,9 @@
 /* bench_client.c - load for any server that speaks NATS, on bare sockets, so that the server is the
  * limit.
  *
- *   bench_client HOST:PORT[,HOST:PORT..] publish MSGS BYTES REPLICAS WINDOW SUBJECTS
+ *   bench_client HOST:PORT[,HOST:PORT..] publish MSGS BYTES REPLICAS WINDOW SUBJECTS FOLLOWER MAX_AGE_S
+ *   bench_client HOST:PORT[,HOST:PORT..] get     MSGS BYTES REPLICAS WINDOW SUBJECTS FOLLOWER
+ *   bench_client HOST:PORT[,HOST:PORT..] drain   MSGS BYTES REPLICAS WINDOW WORK_QUEUE
  *   bench_client HOST:PORT[,HOST:PORT..] fan     MSGS BYTES REPLICAS WINDOW GROUPS MEMBERS
  *   bench_client HOST:PORT[,HOST:PORT..] core    MSGS BYTES SUBSCRIBERS WINDOW
  *   bench_client HOST:PORT[,HOST:PORT..] request MSGS BYTES
@@ -11,10 +13,15 @@
  * core: no stream, every message to every subscriber, the slowest at most WINDOW behind. request:
  * one at a time, answered by another connection; it times each. Messages look like ocis' events; with
  * an r behind BYTES they are noise, which nobody can pack.
+ * get: stores SUBJECTS keys, then gets MSGS values. drain: publishes, then one consumer reads and
+ * acknowledges it all. The publisher connects to the stream's leader, or with FOLLOWER 1 to another
+ * node; the servers must be named n0, n1 and so on. With BENCH_TLS set, all connections use TLS.
  * Prints one JSON line. Exit status 1 when anything was refused, missing or given twice. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,6 +40,7 @@
 
 struct link {
     int fd, group; /* group -1: publisher */
+    SSL *tls;
     long got;      /* core */
     char *in, *out;
     size_t in_bytes, out_bytes, out_max;
@@ -42,6 +50,9 @@ struct run {
     int host_count;
     long msgs, bytes, replicas, window, subjects, groups, members;
     long sent, acked, refused, delivered, duplicates, redelivered;
+    long follower, max_age_s;
+    bool work_queue, getting;
+    int home; /* The host of the publisher. */
     bool core;     /* no streams: groups are subscribers */
     char *text;
     uint8_t *seen; /* groups x msgs */
@@ -49,6 +60,7 @@ struct run {
     struct link *links;
     int link_count, epoll;
     double last_seen_s;
+    double earlier_s; /* Of a first phase that counts too. */
 };
 
 static double now_s(void)
@@ -61,6 +73,31 @@ static _Noreturn void die(const char *what)
 {
     fprintf(stderr, "bench_client: %s: %s\n", what, strerror(errno));
     exit(2);
+}
+
+static ssize_t link_write(struct link *l, const void *at, size_t bytes)
+{
+    if (l->tls == NULL) return send(l->fd, at, bytes, MSG_NOSIGNAL);
+    return SSL_write(l->tls, at, (int)bytes);
+}
+/* Returns 0 at the end of the connection, and -1 if a watched link has nothing now. */
+static ssize_t link_read(struct link *l, char *to, size_t bytes)
+{
+    if (l->tls == NULL) return recv(l->fd, to, bytes, 0);
+    int got = SSL_read(l->tls, to, (int)bytes);
+    if (got > 0) return got;
+    int error = SSL_get_error(l->tls, got);
+    return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? -1 : 0;
+}
+static void link_encrypt(struct link *l)
+{
+    static SSL_CTX *context;
+    if (context == NULL) context = SSL_CTX_new(TLS_client_method());
+    l->tls = SSL_new(context);
+    SSL_set_mode(l->tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_set_read_ahead(l->tls, 1);
+    SSL_set_fd(l->tls, l->fd);
+    if (SSL_connect(l->tls) != 1) die("TLS");
 }
 
 static void link_put(struct link *l, const char *at, size_t bytes)
@@ -77,7 +114,7 @@ static void link_flush(struct link *l)
 {
     size_t done = 0;
     while (done < l->out_bytes) {
-        ssize_t n = send(l->fd, l->out + done, l->out_bytes - done, MSG_DONTWAIT | MSG_NOSIGNAL);
+        ssize_t n = link_write(l, l->out + done, l->out_bytes - done);
         if (n <= 0) break;
         done += (size_t)n;
     }
@@ -97,15 +134,16 @@ static void link_dial(struct link *l, const char *host_port, const char *subscri
     setsockopt(l->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     l->in = malloc(IN_BYTES);
     if (l->in == NULL || read(l->fd, l->in, IN_BYTES) <= 0) die("no INFO");
+    if (getenv("BENCH_TLS") != NULL) link_encrypt(l);
     int n = snprintf(
         hello, sizeof hello,
         "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,\"protocol\":1,"
         "\"lang\":\"c\",\"version\":\"1\"}\r\n%sPING\r\n",
         subscribe);
-    if (write(l->fd, hello, (size_t)n) != n) die("write");
+    if (link_write(l, hello, (size_t)n) != n) die("write");
     size_t have = 0;
     do {
-        ssize_t got = read(l->fd, l->in + have, IN_BYTES - have - 1);
+        ssize_t got = link_read(l, l->in + have, IN_BYTES - have - 1);
         if (got <= 0) die("no PONG");
         have += (size_t)got;
         l->in[have] = 0;
@@ -121,11 +159,11 @@ request(const char *host, const char *subject, const char *body, char *out, size
     char frame[2048];
     int n = snprintf(frame, sizeof frame, "PUB %s _INBOX.req %zu\r\n%s\r\n", subject, strlen(body),
                      body);
-    if (write(l.fd, frame, (size_t)n) != n) die("write");
+    if (link_write(&l, frame, (size_t)n) != n) die("write");
     size_t have = 0;
     out[0] = 0;
     for (;;) {
-        ssize_t got = read(l.fd, l.in + have, IN_BYTES - have - 1);
+        ssize_t got = link_read(&l, l.in + have, IN_BYTES - have - 1);
         if (got <= 0) die("request");
         have += (size_t)got;
         l.in[have] = 0;
@@ -137,6 +175,7 @@ request(const char *host, const char *subject, const char *body, char *out, size
         snprintf(out, out_max, "%s", line + 2);
         break;
     }
+    SSL_free(l.tls);
     close(l.fd);
     free(l.in);
 }
@@ -148,11 +187,16 @@ static void api(struct run *r, const char *subject, const char *body)
         fprintf(stderr, "%s: %s\n", subject, answer);
         exit(2);
     }
+    const char *leader = strstr(answer, "\"leader\":\"n");
+    if (leader != NULL && strstr(subject, "STREAM") != NULL)
+        r->home = (int)(leader[11] - '0' + r->follower) % r->host_count;
 }
 
 static void take_ack(struct run *r, char kind, const char *payload, size_t bytes)
 {
-    if (kind == 'H' || memmem(payload, bytes, "\"error\"", 7) != NULL) {
+    bool failed = r->getting ? bytes <= (size_t)r->bytes || payload[8] == ' '
+                             : kind == 'H' || memmem(payload, bytes, "\"error\"", 7) != NULL;
+    if (failed) {
         if (r->refused++ < 3) fprintf(stderr, "refused: %.*s\n", (int)bytes, payload);
     }
     if (r->took != NULL) r->took[r->acked] = now_s() - r->sent_at[r->acked];
@@ -241,18 +285,21 @@ static void poll_links(struct run *r, int wait_ms)
     int n = epoll_wait(r->epoll, events, 64, wait_ms);
     for (int i = 0; i < n; i++) {
         struct link *l = events[i].data.ptr;
-        ssize_t got = recv(l->fd, l->in + l->in_bytes, IN_BYTES - l->in_bytes, MSG_DONTWAIT);
-        if (got == 0) die("the server closed the connection");
-        if (got < 0) continue;
-        l->in_bytes += (size_t)got;
+        do {
+            ssize_t got = link_read(l, l->in + l->in_bytes, IN_BYTES - l->in_bytes);
+            if (got == 0) die("the server closed the connection");
+            if (got < 0) break;
+            l->in_bytes += (size_t)got;
+            link_parse(r, l);
+        } while (l->tls != NULL && SSL_has_pending(l->tls));
         r->last_seen_s = now_s();
-        link_parse(r, l);
         link_flush(l);
     }
 }
 static void link_watch(struct run *r, struct link *l)
 {
     struct epoll_event e = {.events = EPOLLIN, .data.ptr = l};
+    fcntl(l->fd, F_SETFL, O_NONBLOCK);
     if (epoll_ctl(r->epoll, EPOLL_CTL_ADD, l->fd, &e) != 0) die("epoll");
 }
 
@@ -293,6 +340,17 @@ static void make_text(struct run *r, bool noise)
     }
 }
 
+static void send_gets(struct run *r, struct link *l, const char *reply)
+{
+    char head[128];
+    for (; r->sent < r->msgs && r->sent - r->acked < r->window; r->sent++) {
+        int n = snprintf(head, sizeof head, "PUB $JS.API.DIRECT.GET.BENCH.bench.s%ld %s 0\r\n\r\n",
+                         r->sent * 7919 % r->subjects, reply);
+        link_put(l, head, (size_t)n);
+    }
+    link_flush(l);
+}
+
 static void send_some(struct run *r, struct link *l, const char *reply)
 {
     char head[128];
@@ -321,16 +379,26 @@ static int by_size(const void *a, const void *b)
     double x = *(const double *)a, y = *(const double *)b;
     return x < y ? -1 : x > y;
 }
+static void work(struct run *r, const char *reply)
+{
+    struct link *l = &r->links[0];
+    r->last_seen_s = now_s();
+    while (!finished(r) && now_s() - r->last_seen_s < QUIET_S) {
+        (r->getting ? send_gets : send_some)(r, l, reply);
+        bool more = r->sent < r->msgs && r->sent - r->acked < r->window;
+        if (l->out_bytes != 0) { /* Spinning would take a core from the servers. */
+            struct pollfd either[] = {{l->fd, POLLOUT, 0}, {r->epoll, POLLIN, 0}};
+            poll(either, 2, 100);
+        }
+        poll_links(r, l->out_bytes != 0 || more ? 0 : 100);
+        if (r->core && r->groups > 0) slowest(r);
+    }
+}
 static void drive(struct run *r, const char *name, const char *reply)
 {
     double start = now_s();
-    r->last_seen_s = start;
-    while (!finished(r) && now_s() - r->last_seen_s < QUIET_S) {
-        send_some(r, &r->links[0], reply);
-        poll_links(r, r->links[0].out_bytes != 0 ? 0 : 100);
-        if (r->core && r->groups > 0) slowest(r);
-    }
-    double took = now_s() - start;
+    work(r, reply);
+    double took = now_s() - start + r->earlier_s;
     long want = r->groups > 0 ? r->groups * r->msgs : r->msgs;
     long have = r->groups > 0 ? r->delivered : r->acked;
     printf("{\"workload\":\"%s\",\"msgs\":%ld,\"bytes\":%ld,\"seconds\":%.3f,\"rate\":%.0f", name,
@@ -350,13 +418,14 @@ static void drive(struct run *r, const char *name, const char *reply)
 
 static void create_stream(struct run *r)
 {
-    char body[256];
+    char body[512];
     api(r, "$JS.API.STREAM.DELETE.BENCH", "");
     snprintf(body, sizeof body,
-             "{\"name\":\"BENCH\",\"subjects\":[\"bench.>\"],\"retention\":\"limits\",\"storage\":"
+             "{\"name\":\"BENCH\",\"subjects\":[\"bench.>\"],\"retention\":\"%s\",\"storage\":"
              "\"file\","
-             "\"num_replicas\":%ld,\"max_consumers\":-1,\"max_msgs\":-1,\"max_bytes\":-1}",
-             r->replicas);
+             "\"num_replicas\":%ld,\"max_consumers\":-1,\"max_msgs\":-1,\"max_bytes\":-1,"
+             "\"allow_direct\":true,\"max_age\":%ld}",
+             r->work_queue ? "workqueue" : "limits", r->replicas, r->max_age_s * 1000000000);
     api(r, "$JS.API.STREAM.CREATE.BENCH", body);
 }
 static void add_links(struct run *r, int count)
@@ -375,9 +444,52 @@ static void run_publish(struct run *r)
     }
     add_links(r, 1);
     r->links[0].group = -1;
-    link_dial(&r->links[0], r->hosts[0], "SUB _INBOX.b.* 1\r\n");
+    link_dial(&r->links[0], r->hosts[r->home], "SUB _INBOX.b.* 1\r\n");
     link_watch(r, &r->links[0]);
     drive(r, "publish", "_INBOX.b.1");
+}
+/* Stores so many messages, and leaves a second link for the caller. */
+static void fill(struct run *r, long count)
+{
+    long msgs = r->msgs;
+    create_stream(r);
+    add_links(r, 2);
+    r->links[0].group = -1;
+    link_dial(&r->links[0], r->hosts[r->home], "SUB _INBOX.b.* 1\r\n");
+    link_watch(r, &r->links[0]);
+    r->msgs = count;
+    work(r, "_INBOX.b.1");
+    r->refused += count - r->acked;
+    r->msgs = msgs;
+}
+static void run_get(struct run *r)
+{
+    long window = r->window;
+    r->window = 4000;
+    fill(r, r->subjects);
+    usleep(300000); /* Replicas that answer from their own state have it all. */
+    r->window = window;
+    r->sent = r->acked = 0;
+    r->getting = true;
+    drive(r, "get", "_INBOX.b.1");
+}
+static void run_drain(struct run *r)
+{
+    char body[512];
+    double start = now_s();
+    fill(r, r->msgs);
+    r->groups = 1;
+    r->seen = calloc((size_t)r->msgs, 1);
+    if (r->seen == NULL) die("memory");
+    link_dial(&r->links[1], r->hosts[r->home], "SUB _INBOX.d 1\r\n");
+    link_watch(r, &r->links[1]);
+    snprintf(body, sizeof body,
+             "{\"stream_name\":\"BENCH\",\"config\":{\"durable_name\":\"d\",\"ack_policy\":"
+             "\"explicit\",\"deliver_subject\":\"_INBOX.d\",\"max_ack_pending\":%ld}}",
+             r->window);
+    api(r, "$JS.API.CONSUMER.DURABLE.CREATE.BENCH.d", body);
+    r->earlier_s = now_s() - start;
+    drive(r, "drain", "_INBOX.b.1");
 }
 static void run_fan(struct run *r)
 {
@@ -386,7 +498,7 @@ static void run_fan(struct run *r)
     if (r->seen == NULL) die("memory");
     add_links(r, (int)(r->groups * r->members) + 1);
     r->links[0].group = -1;
-    link_dial(&r->links[0], r->hosts[0], "SUB _INBOX.b.* 1\r\n");
+    link_dial(&r->links[0], r->hosts[r->home], "SUB _INBOX.b.* 1\r\n");
     link_watch(r, &r->links[0]);
     for (int i = 1; i < r->link_count; i++) {
         char subscribe[64];
@@ -448,7 +560,7 @@ int main(int argc, char **argv)
 {
     if (argc < 5) {
         fprintf(stderr,
-                "usage: bench_client HOST:PORT[,..] publish|fan|core|request MSGS BYTES ...\n");
+                "usage: bench_client HOST:PORT[,..] WORKLOAD MSGS BYTES ...\n");
         return 2;
     }
     struct run r = {.msgs = number(argc, argv, 3, 0),
@@ -461,9 +573,14 @@ int main(int argc, char **argv)
          t = strtok_r(NULL, ",", &save)) {
         r.hosts[r.host_count++] = t;
     }
-    if (strcmp(argv[2], "publish") == 0) {
+    if (strcmp(argv[2], "publish") == 0 || strcmp(argv[2], "get") == 0) {
         r.subjects = number(argc, argv, 7, 1);
-        run_publish(&r);
+        r.follower = number(argc, argv, 8, 0);
+        r.max_age_s = number(argc, argv, 9, 0);
+        (argv[2][0] == 'p' ? run_publish : run_get)(&r);
+    } else if (strcmp(argv[2], "drain") == 0) {
+        r.work_queue = number(argc, argv, 7, 0) != 0;
+        run_drain(&r);
     } else if (strcmp(argv[2], "fan") == 0) {
         r.groups = number(argc, argv, 7, 12);
         r.members = number(argc, argv, 8, 3);

@@ -63,13 +63,15 @@ def test_memory_and_disk_follow_the_data_that_is_kept(stateful_set):
     client = pod.client()
     publish_noise(client, 160)
     last = client.js_pub("s", "x", 120)["seq"]
-    client.api("CONSUMER.DURABLE.CREATE.S.D", {"stream_name": "S", "config": {"durable_name": "D", "ack_policy": "none"}})
+    config = {"durable_name": "D", "ack_policy": "none"}
+    client.api("CONSUMER.DURABLE.CREATE.S.D", {"stream_name": "S", "config": config})
     read = 0
     while read < last:
         read += len(client.fetch("S", "D", min(16, last - read), 30))
     assert process_figure(pod, "status", "VmHWM") * 1024 < 140 * MIB
     client.api("STREAM.PURGE.S")
-    eventually(lambda: disk_bytes(pod, "log/*.log") + disk_bytes(pod, "data/*") < 24 * MIB, 90, "the space to come back", 0.5)
+    files = ("log/*.log", "data/*")
+    eventually(lambda: sum(disk_bytes(pod, pattern) for pattern in files) < 24 * MIB, 90, "free space", 0.5)
 
 
 def test_single_publishes_reuse_a_short_log(stateful_set):
