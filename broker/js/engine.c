@@ -261,7 +261,6 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     struct js_stream *js = s->engine;
     if (e->leads) e->expiry_dirty = true;
     if (js->copied) copy_wake(e);
-    e->dry_ticks = 0;
     if (e->pressed || e->crowded) engine_wake(e);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);
     if (e->expiry_dirty) engine_wake(e);

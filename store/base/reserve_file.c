@@ -61,7 +61,8 @@ int reserve_file_cover(struct env *env,
                        uint64_t bytes)
 {
     while (shorten(env, log_dir, RESERVE_FILE_LOG, bytes, bytes)) {
-        if (env->ops->file_allocate(segment, bytes) == 0) return 0;
+        int rc = env->ops->file_allocate(segment, bytes);
+        if (rc != E_FULL) return rc == E_INVAL ? 0 : rc; /* Without support the caller writes. */
     }
     return E_FULL;
 }

@@ -242,7 +242,7 @@ struct engine {
     bool ahead_known;  /* how many publishes are proposed and not applied */
     struct list again; /* consumers that ran out of their budget: next turn */
     bool crowded;  /* Busy publishers are held (pressure.c). */
-    unsigned dry_ticks; /* Since a message was last stored. */
+    unsigned crowded_ticks; /* Since the queue for the log was last short. */
     bool started, leads, pressed, more_armed, expiry_dirty;
     struct {
         uint64_t count; /* messages, since: */

@@ -292,7 +292,7 @@ static void atomic_commit(struct atomic *b, const struct message *m, bool marker
     entry_put_atomic(propose_open(group, ENTRY_ATOMIC_HEAD_BYTES + b->members.bytes), &c);
     publish_close(js->engine, answer);
     atomic_free(b);
-    pressure_update(js->engine);
+    pressure_published(js->engine, m);
 }
 
 void atomic_deliver(struct js_stream *js, const struct message *m, struct publish_headers *h)

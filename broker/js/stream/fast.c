@@ -481,5 +481,5 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
         fast_ping(b, place.seq);
     else
         fast_take(b, m, h, &place);
-    pressure_update(e);
+    pressure_published(e, m);
 }

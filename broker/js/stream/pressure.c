@@ -1,7 +1,7 @@
 #include "broker/js/stream/pressure.h"
 
 #define CROWDED_BYTES MIB(2)
-#define DRY_TICKS 2 /* So many ticks without a stored message mean that the log is stuck. */
+#define HOLD_TICKS 2
 
 void pressure_update(struct engine *e)
 {
@@ -10,7 +10,8 @@ void pressure_update(struct engine *e)
     uint64_t all = queued + e->fast_bytes;
     bool pressed = all > (e->pressed ? JS_PRESSURE_BYTES / 2 : JS_PRESSURE_BYTES);
     bool crowded = queued > (e->crowded ? CROWDED_BYTES / 4 * 3 : CROWDED_BYTES);
-    if (e->dry_ticks >= DRY_TICKS) crowded = false;
+    if (queued <= CROWDED_BYTES / 4 * 3) e->crowded_ticks = 0;
+    if (e->crowded_ticks >= HOLD_TICKS) crowded = false;
     bool changed = pressed != e->pressed || (!pressed && e->crowded && !crowded);
     e->pressed = pressed;
     e->crowded = crowded;
@@ -25,8 +26,6 @@ void pressure_published(struct engine *e, const struct message *m)
 
 void pressure_tick(struct engine *e)
 {
-    bool waiting = propose_outstanding(e->o.group) > CROWDED_BYTES / 2;
-    if (!waiting) e->dry_ticks = 0;
-    if (waiting && e->dry_ticks < DRY_TICKS) e->dry_ticks++;
+    if (e->crowded) e->crowded_ticks++;
     pressure_update(e);
 }

@@ -1,0 +1,72 @@
+/* pressure_test.c - when publishers are held, and that no hold lasts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "broker/js/stream/pressure.h"
+
+static uint64_t queued;
+static unsigned releases;
+static unsigned crowdings;
+static bool all_held;
+
+uint64_t propose_outstanding(const struct group *g)
+{
+    (void)g;
+    return queued;
+}
+
+static void on_pressure(void *ctx, bool hold)
+{
+    (void)ctx;
+    all_held = hold;
+    releases += !hold;
+}
+
+static void on_crowding(void *ctx, const struct message *m)
+{
+    (void)ctx;
+    (void)m;
+    crowdings++;
+}
+
+static void publish(struct engine *e, uint64_t bytes_queued)
+{
+    const struct message m = {.from = (struct conn *)(void *)&queued};
+    queued = bytes_queued;
+    pressure_published(e, &m);
+}
+
+static void a_queue_that_stays_long_stops_holding_busy_publishers(void **state)
+{
+    (void)state;
+    static struct engine e = {.o = {.pressure = on_pressure, .crowding = on_crowding}};
+    publish(&e, MIB(1));
+    assert_int_equal(crowdings, 0);
+    publish(&e, MIB(3));
+    pressure_tick(&e);
+    assert_int_equal(crowdings, 1);
+    assert_int_equal(releases, 0);
+    pressure_tick(&e);
+    assert_int_equal(releases, 1);
+    publish(&e, MIB(4));
+    assert_int_equal(crowdings, 1);
+
+    publish(&e, JS_PRESSURE_BYTES + 1);
+    assert_true(all_held);
+    publish(&e, MIB(1));
+    assert_false(all_held);
+    publish(&e, MIB(3));
+    assert_int_equal(crowdings, 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_queue_that_stays_long_stops_holding_busy_publishers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
