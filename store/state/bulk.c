@@ -19,9 +19,9 @@
 #define SUBJECTS_MANY 65536 /* With more, a removal may have to read its row, */
 #define ROW_UNITS 3         /* which costs this much. */
 #define CONSUMERS_COUNTED 1024
-#define UNIT_SEQUENCES 8 /* That a search for a wildcard passes. */
-#define SWEEP_SPAN 8192  /* Sequences that one piece of a sweep passes. */
-#define SCAN_SPAN 65536  /* Sequences that one search for a filter passes. */
+#define UNIT_SEQUENCES 8     /* That a search for a wildcard passes. */
+#define SWEEP_SPAN 8192      /* Sequences that one piece of a sweep passes. */
+#define SCAN_SPAN 65536      /* Sequences that one search for a filter passes. */
 #define UNIT_SEEK_BYTES 1024 /* Of the other messages in a block that is read for one of them. */
 #define SEEK_BYTES_MAX KIB(30)
 #define HISTORY_LISTED 64
@@ -116,7 +116,8 @@ static uint64_t allowance_left(const struct stream *s)
 uint64_t bulk_bytes_left(const struct stream *s)
 {
     uint64_t mean = mean_bytes(s);
-    return (allowance_left(s) / (message_units(s) + mean / UNIT_BYTES) + 2) * mean + 2 * SEEK_BYTES_MAX;
+    return (allowance_left(s) / (message_units(s) + mean / UNIT_BYTES) + 2) * mean +
+           2 * SEEK_BYTES_MAX;
 }
 
 uint64_t bulk_seek_bytes_left(const struct stream *s)

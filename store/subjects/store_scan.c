@@ -3,8 +3,8 @@
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/store_query.h"
-#include "store/subjects/subject_walk.h"
 #include "store/subjects/row_survey.h"
+#include "store/subjects/subject_walk.h"
 
 #define VERDICTS 64  /* A block's first subjects are matched once, however often they occur. */
 #define BLOCK_COST 8 /* Reading a block, counted in examined messages. */

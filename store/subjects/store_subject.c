@@ -3,9 +3,9 @@
 
 #include "store/base/err.h"
 #include "store/store_query.h"
+#include "store/subjects/row_survey.h"
 #include "store/subjects/store_scan.h"
 #include "store/subjects/subject_walk.h"
-#include "store/subjects/row_survey.h"
 
 static struct store_subject subject_of(const struct store_stream *ss, const struct subject_row *row)
 {
@@ -112,7 +112,7 @@ struct names {
     struct named {
         stream_seq last;
         struct slice subject;
-    } *at;
+    } * at;
     size_t count, max;
 };
 

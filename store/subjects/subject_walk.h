@@ -1,6 +1,6 @@
 /* subject_walk.h - visits the subjects that match some filters, in parts, while the stream changes.
- * A literal filter is one look-up, and a wildcard filter is the range of its literal prefix, without
- * the pages that a later token rules out. Hash buckets of an older store are all read.
+ * A literal filter is one look-up, and a wildcard filter is the range of its literal prefix,
+ * without the pages that a later token rules out. Hash buckets of an older store are all read.
  * Thread: loop. store.h has the public functions. */
 #pragma once
 

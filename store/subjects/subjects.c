@@ -9,8 +9,8 @@
 #include "store/base/err.h"
 #include "store/base/err_exit.h"
 #include "store/store_types.h"
-#include "store/subjects/subject_walk.h"
 #include "store/subjects/row_survey.h"
+#include "store/subjects/subject_walk.h"
 
 #define LISTED_HISTORY_MAX 64 /* Rows list their sequences up to this max_msgs_per_subject. */
 

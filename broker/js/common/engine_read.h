@@ -15,7 +15,7 @@ struct js_read {
     unsigned tries; /* times it met a damaged message */
     uint64_t block; /* that must be read first; 0: any */
     uint8_t block_tries;
-    stream_seq resume; /* where its scan goes on; 0: it begins */
+    stream_seq resume;            /* where its scan goes on; 0: it begins */
     struct store_prepare prepare; /* See api_prepare.h. */
     bool surveys;                 /* It waits for a survey that takes several loop iterations. */
 };
