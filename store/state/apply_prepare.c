@@ -147,7 +147,7 @@ static void purge_needs(struct needs *n, struct reader fields, bool first)
         if (!whole) need_front(n, s, span.to);
         return;
     }
-    if (first && next_need(n))
+    if (first && state_level(n->state) >= LEVEL_SURVEY && next_need(n))
         tried(n, store_prepare_lasts(s->store, filter_set_of(&c.filter, 1), n->position));
     if (n->waiting) return;
     if (!first || !purge_by_subjects(s, &c)) {

@@ -335,7 +335,9 @@ static int last_by_survey(struct scan *s, struct row_survey *v, stream_seq *out)
         s->cursor->waits = 0;
         return rc;
     }
-    if (v->walk != NULL && !v->wanted) row_survey_drop(v, s->ss);
+    /* The command for which apply prepares this search repeats it, and needs the positions. */
+    bool needed = v->wanted || s->ss->store->fetches.for_apply;
+    if (v->walk != NULL && !needed) row_survey_drop(v, s->ss);
     return scanned == 0 && *out == 0 ? E_NOTFOUND : scanned;
 }
 

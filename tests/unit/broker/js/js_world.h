@@ -41,6 +41,7 @@ struct world {
     uint64_t number;
     log_index index;
     int64_t skipped_ns; /* as the leader says it when the clock jumped */
+    bool has_peer;      /* group_members lists a second node */
     bool leaderless;    /* nothing is committed, no read is answered */
 };
 static struct world *world;
@@ -85,7 +86,9 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
 {
     (void)g;
     if (max != 0) out[0] = (struct group_member){.id = WORLD_SELF, .name = "n1", .voter = true};
-    return 1;
+    if (!world->has_peer || max < 2) return 1;
+    out[1] = (struct group_member){.id = WORLD_SELF + 1, .name = "n2", .voter = true};
+    return 2;
 }
 size_t group_peers(const struct group *g, struct group_peer_status *out, size_t max)
 {
