@@ -66,6 +66,7 @@ def test_answers_that_were_surely_sent_are_not_repeated(env):
     for _ in range(20):
         client.pub("s.a", b"x", INBOX)
         inbox.next(10)
+    other.client().api("STREAM.INFO.S")  # It has applied the last publish, which says that the others were answered.
     dying.kill()
     again = other.client().sub(INBOX)
     assert again.next(10).json()["seq"] == 20
