@@ -242,6 +242,12 @@ static void a_consumer_that_damage_keeps_from_being_counted_goes(void **test)
     assert_null(stream_consumer(s, TEXT("c")));
 }
 
+static bool deliver_after_the_answer(struct sub *s, const struct message *m)
+{
+    assert_int_equal(world_answer.count, 1);
+    return inbox_deliver(s, m);
+}
+
 /* Its client takes num_pending for what comes before it is up to date. */
 static void a_watcher_of_a_large_bucket_is_answered_before_it_gets_any(void **test)
 {
@@ -255,6 +261,7 @@ static void a_watcher_of_a_large_bucket_is_answered_before_it_gets_any(void **te
         if (i % 1000 == 0) world_turn();
     }
     inbox_open(&in, "_INBOX.w", NULL);
+    in.sub.deliver = deliver_after_the_answer;
     request("$JS.API.CONSUMER.CREATE.KV_b.w",
             json("{'stream_name':'KV_b','config':{'deliver_policy':'last_per_subject',"
                  "'filter_subject':'$KV.b.>','ack_policy':'none','mem_storage':true,"
@@ -263,7 +270,6 @@ static void a_watcher_of_a_large_bucket_is_answered_before_it_gets_any(void **te
     for (int i = 0; i < 10 && world_answer.count == 0; i++)
         world_wait(1);
     assert_holds(world_answer.body, json("'num_pending':70000"));
-    assert_int_equal(in.count, 0);
     world_wait(NS_PER_S);
     assert_int_equal(in.count, 70000);
     inbox_close(&in);
