@@ -182,7 +182,11 @@ request(const char *host, const char *subject, const char *body, char *out, size
 static void api(struct run *r, const char *subject, const char *body)
 {
     char answer[4096];
-    request(r->hosts[0], subject, body, answer, sizeof answer);
+    for (int tries = 0; tries < 50; tries++) {
+        request(r->hosts[0], subject, body, answer, sizeof answer);
+        if (strstr(answer, "\"err_code\":10005") == NULL) break;
+        usleep(100000); /* A new nats-server cluster doesn't know all its peers yet. */
+    }
     if (strstr(answer, "\"error\"") != NULL && strstr(subject, "DELETE") == NULL) {
         fprintf(stderr, "%s: %s\n", subject, answer);
         exit(2);
