@@ -168,7 +168,9 @@ static void few_are_told_in_a_turn_what_is_last_by_a_wildcard(void **test)
         publish_with("$JS.API.STREAM.MSG.GET.S", ASKED, NULL, json("{'last_by_subj':'*.x'}"));
     }
     world_turn();
-    assert_in_range(asked.count, 0, 1);
+    for (int i = 0; i < 10 && asked.count == 0; i++) /* The first search goes in parts. */
+        world_wait(1);
+    assert_int_equal(asked.count, 1);
     some_turns();
     assert_int_equal(asked.count, 20);
 }
