@@ -10,7 +10,7 @@
 
 #define BUDGET_SHARE 64
 #define BYTES_MIN MIB(1) /* Holds the reads for the commands that apply checks at a time. */
-#define ROUNDS_MAX 16    /* As in store_ready.c. */
+#define ROUNDS_MAX 16    /* As in store_prepare.c. */
 
 struct query_name {
     char at[1 + 2 * ROW_CACHE_KEY_BYTES];
