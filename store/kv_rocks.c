@@ -2,14 +2,12 @@
  * store.md 8. Neither family ever flushes or rotates by itself (write_buffer_size 1 GiB): the store
  * decides, since the order of flushes is what makes a crash harmless. In `data` every file moves to
  * level 1 by name and stays there until it is deleted whole. */
-#include <fcntl.h>
 #include <rocksdb/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "store/base/err.h"
 #include "store/base/limits.h"
@@ -20,6 +18,7 @@
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
 #define OPEN_FILES_MAX 4096 /* a table that must be opened again makes a get 26 us instead of 8 */
+#define WRITE_STEP_BYTES KIB(256)
 
 struct rocks {
     struct kv kv;
@@ -429,10 +428,22 @@ static int open_files_max(void)
     return share < OPEN_FILES_MAX ? (int)share : OPEN_FILES_MAX;
 }
 
+/* A sync of the Raft log waits for the writes that the disk has received before it. So a table goes
+ * to the disk in small steps while it is written, each after the last one has ended. */
+static void write_in_steps(rocksdb_options_t *o)
+{
+    char *error = NULL;
+    rocksdb_options_set_writable_file_max_buffer_size(o, WRITE_STEP_BYTES);
+    rocksdb_options_set_bytes_per_sync(o, WRITE_STEP_BYTES);
+    rocksdb_get_options_from_string(o, "strict_bytes_per_sync=true", o, &error);
+    CHECK(error == NULL);
+}
+
 /* What both families have in common, and the database's own options (taken from KV_DATA's). */
-static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool bloom, bool direct)
+static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool bloom)
 {
     rocksdb_options_t *o = rocksdb_options_create();
+    write_in_steps(o);
     rocksdb_options_set_create_if_missing(o, r->fresh);
     rocksdb_options_set_create_missing_column_families(o, 1);
     rocksdb_options_set_compression(o, rocksdb_lz4_compression); /* the same on all levels: files move */
@@ -451,7 +462,7 @@ static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool 
     rocksdb_options_set_max_log_file_size(o, MIB(4));
     /* Its other lines are written under the lock that our loop needs, and wait on a full disk. */
     rocksdb_options_set_info_log_level(o, LOG_LEVEL_ERROR);
-    rocksdb_options_set_use_direct_io_for_flush_and_compaction(o, direct);
+    rocksdb_options_set_advise_random_on_open(o, 0); /* The kernel reads ahead of scans. */
     rocksdb_block_based_table_options_t *t = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(t, r->cache);
     rocksdb_block_based_options_set_block_size(t, block_bytes);
@@ -466,14 +477,14 @@ static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool 
     return o;
 }
 
-static void options_fill(struct rocks *r, bool direct)
+static void options_fill(struct rocks *r)
 {
-    rocksdb_options_t *data = options_new(r, KIB(16), false, direct);
+    rocksdb_options_t *data = options_new(r, KIB(16), false);
     rocksdb_options_set_num_levels(data, 2);
     rocksdb_options_set_max_bytes_for_level_base(data, UINT64_C(1) << 50);
     rocksdb_options_set_level0_file_num_compaction_trigger(data, 1);
     rocksdb_options_set_target_file_size_base(data, GIB(1));
-    rocksdb_options_t *state = options_new(r, KIB(8), true, direct);
+    rocksdb_options_t *state = options_new(r, KIB(8), true);
     rocksdb_options_set_num_levels(state, 7);
     rocksdb_options_set_max_bytes_for_level_base(state, MIB(64));
     rocksdb_options_set_level0_file_num_compaction_trigger(state, 4);
@@ -482,11 +493,11 @@ static void options_fill(struct rocks *r, bool direct)
     r->options[KV_STATE] = state;
 }
 
-static char *open_once(struct rocks *r, const char *dir, bool direct, bool read_only)
+static char *open_once(struct rocks *r, const char *dir, bool read_only)
 {
     static const char *const names[KV_FAMILIES] = {[KV_DATA] = "default", [KV_STATE] = "state"};
     char *error = NULL;
-    options_fill(r, direct);
+    options_fill(r);
     const rocksdb_options_t *options[KV_FAMILIES] = {r->options[KV_DATA], r->options[KV_STATE]};
     if (read_only) {
         r->db = rocksdb_open_for_read_only_column_families(r->options[KV_DATA], dir, KV_FAMILIES,
@@ -504,26 +515,6 @@ static char *open_once(struct rocks *r, const char *dir, bool direct, bool read_
     return error;
 }
 
-/* O_DIRECT is tried on a file of our own: RocksDB itself would only fail at its first flush. */
-static bool direct_possible(const char *dir)
-{
-    char path[4096];
-    int bytes = snprintf(path, sizeof path, "%s/direct.probe", dir);
-    if (bytes < 0 || (size_t)bytes >= sizeof path) return false;
-    int fd = open(path, O_RDWR | O_CREAT | O_DIRECT | O_CLOEXEC, 0600);
-    if (fd < 0) return false;
-    void *page = NULL;
-    bool possible = posix_memalign(&page, 4096, 4096) == 0;
-    if (possible) {
-        memset(page, 0, 4096);
-        possible = pwrite(fd, page, 4096, 0) == 4096;
-    }
-    free(page);
-    close(fd);
-    unlink(path);
-    return possible;
-}
-
 static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, struct kv **out)
 {
     bool fresh = false;
@@ -538,9 +529,8 @@ static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, str
     rocksdb_lru_cache_options_set_num_shard_bits(cache, 0);
     r->cache = rocksdb_cache_create_lru_opts(cache);
     rocksdb_lru_cache_options_destroy(cache);
-    bool direct = !read_only && direct_possible(dir);
-    char *error = open_once(r, dir, direct, read_only);
-    if (must_read_again(r, &error)) error = open_once(r, dir, direct, read_only);
+    char *error = open_once(r, dir, read_only);
+    if (must_read_again(r, &error)) error = open_once(r, dir, read_only);
     if (error != NULL) {
         rc = take_error(r, error, "open");
         release(r);
