@@ -16,6 +16,7 @@
 #include "raft/membership.h"
 #include "raft/pace.h"
 #include "raft/peer_stream.h"
+#include "raft/pieces.h"
 #include "raft/propose.h"
 #include "raft/pump.h"
 #include "raft/read_index.h"
@@ -53,6 +54,7 @@ struct peer {
     struct membership_peer member;
     struct clock_peer clock;
     struct pace_peer pace;
+    struct pieces_peer pieces;
     enum election_answer answer;
 };
 
@@ -81,6 +83,7 @@ struct group {
     struct membership membership;
     struct clock clock;
     struct pace pace;
+    struct pieces pieces;
     struct election election;
     struct stats_histogram commit_times, apply_times; /* See group_times. */
     struct list peers;

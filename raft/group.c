@@ -186,6 +186,7 @@ static void turn(struct env_defer *d)
     group_after(g);
     catchup_turn(g);
     if (!group_running(g)) return;
+    pieces_turn(g);
     propose_turn(g);
     read_index_turn(g);
     LIST_FOREACH (n, &g->peers) {
@@ -338,6 +339,7 @@ int group_open(const struct group_options *o, struct group **out)
     list_init(&g->peers);
     handles_init(&g->handles);
     propose_init(g);
+    pieces_init(g);
     read_index_init(g);
     io_init(g);
     env_timer_init(g->env, &g->tick, tick);
@@ -484,6 +486,7 @@ void group_close(struct group *g)
     pump_free(g);
     membership_free(g);
     read_index_free(g);
+    pieces_free(g);
     propose_free(g);
     handles_close(&g->handles);
     union {

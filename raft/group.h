@@ -174,8 +174,13 @@ struct writer *propose_open(struct group *g, size_t bytes_max);
 void propose_close(
     struct group *g,
     struct proposal *p); /* p == NULL: result not wanted; else the caller's until done */
+/* As propose_close, for the next piece of bulk work. It waits until the peers keep up (pieces.h), so
+ * commands that are proposed later may be applied before it. */
+void propose_close_piece(struct group *g, struct proposal *p);
 /* Bytes in batches that aren't applied yet; hold publishers back above a budget. */
 uint64_t propose_outstanding(const struct group *g);
+/* Returns the outstanding bytes beyond which more only lengthen the queue (window.h). */
+uint64_t propose_window(const struct group *g);
 /* While paused a leader makes no entries of commands: they wait. Elections go on, and reads,
  * which then don't wait `behind` them. */
 void propose_pause(struct group *g, bool paused);

@@ -153,6 +153,7 @@ struct writer *propose_open(struct group *g, size_t bytes_max)
         p->opened = env_mono(g->env);
     }
     if (w->bytes_max - w->bytes < bytes_max) writer_grow(w, bytes_max);
+    p->command_at = w->bytes;
     return w;
 }
 
@@ -165,6 +166,20 @@ void propose_close(struct group *g, struct proposal *proposal)
     }
     p->commands++;
     group_wake(g);
+}
+
+void propose_close_piece(struct group *g, struct proposal *proposal)
+{
+    struct propose *p = of(g);
+    struct writer *w = &p->writer;
+    struct text command = {(const char *)w->base + p->command_at, w->bytes - p->command_at};
+    pieces_add(g, command, proposal);
+    w->bytes = p->commands == 0 ? 0 : p->command_at;
+}
+
+uint64_t propose_window(const struct group *g)
+{
+    return window_bytes(&g->propose.window);
 }
 
 uint64_t propose_outstanding(const struct group *g)
@@ -198,7 +213,9 @@ void propose_batch(struct group *g, uint64_t number)
     CHECK(n != NULL);
     struct batch *b = CONTAINER_OF(n, struct batch, node);
     CHECK_EQ(b->number, number); /* apply takes them in order, and tells no repeat */
-    stats_add(&g->commit_times, env_mono(g->env).ns - b->sealed.ns);
+    struct mono now = env_mono(g->env);
+    stats_add(&g->commit_times, now.ns - b->sealed.ns);
+    window_commit(&p->window, now, now.ns - b->sealed.ns);
     if (p->unsent == n) p->unsent = n->next;
     list_remove(n);
     p->kept_count--;

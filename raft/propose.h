@@ -5,6 +5,7 @@
 
 #include "raft/group.h"
 #include "raft/origins.h"
+#include "raft/window.h"
 #include "store/base/entry_header.h"
 
 struct batch;
@@ -14,6 +15,7 @@ struct propose {
     struct writer writer; /* the open batch, its heads' room in front */
     struct list open;     /* its proposals */
     uint32_t commands;    /* in it */
+    size_t command_at;    /* Where the command begins that is being written. */
     bool told;            /* its commands were shown to `gathered` */
     struct mono opened;   /* when its first one came */
     uint64_t number_next;
@@ -31,6 +33,7 @@ struct propose {
     bool paused;
     bool held; /* See propose_hold. */
     struct origins origins;
+    struct window window;
     struct batch *applying;
     uint32_t command;     /* of applying: whose result is next */
     uint64_t ahead_bytes; /* payloads in the log that aren't applied yet */

@@ -239,7 +239,8 @@ static void (*const receivers[RPC_TYPES])(struct group *, struct peer *, const s
     [RPC_REFILL] = catchup_asked,          [RPC_CLOCK] = clock_recv,
     [RPC_DELEGATE] = delegate_asked,       [RPC_DELEGATE_RESULT] = delegate_result,
     [RPC_STATUS] = pace_receive,           [RPC_STATUS_ECHO] = pace_receive,
-    [RPC_SOURCE_FAILED] = delegate_failed,
+    [RPC_SOURCE_FAILED] = delegate_failed, [RPC_APPLIED_ASK] = pieces_receive,
+    [RPC_APPLIED] = pieces_receive,
 };
 
 static int receive_small(struct group *g, struct peer *p, struct slice message)

@@ -48,6 +48,8 @@ static const uint16_t rpc_fields[RPC_TYPES] = {
     [RPC_STATUS]         = NUMBER | INDEX | COMMIT | SYNC | FLAGS,
     [RPC_STATUS_ECHO]    = NUMBER | FLAGS,
     [RPC_SOURCE_FAILED]  = CANDIDATE,
+    [RPC_APPLIED_ASK]    = INDEX,
+    [RPC_APPLIED]        = INDEX,
 };
 /* clang-format on */
 

@@ -46,6 +46,8 @@ enum rpc_type {
     RPC_STATUS,        /* number (the sender's time), index (last), commit, sync_ns, flags */
     RPC_STATUS_ECHO,   /* number (as received; 0: none), flags */
     RPC_SOURCE_FAILED, /* candidate: that node's checkpoint could not be fetched or used */
+    RPC_APPLIED_ASK,   /* index: report your progress until you have applied that entry */
+    RPC_APPLIED,       /* index: the last entry that the sender has applied */
     RPC_TYPES
 };
 enum rpc_flag {

@@ -55,7 +55,6 @@ static void on_entry(void *ctx)
 {
     struct engine *e = ctx;
     int64_t now = state_now(e->o.state).ns;
-    if (e->expiring) e->expiry_began_ns = env_mono_exact(e->o.env).ns;
     if (now == e->clock_seen_ns) return;
     e->clock_seen_ns = now;
     e->clock_offset_ns = now - (int64_t)env_mono(e->o.env).ns;

@@ -481,7 +481,7 @@ static void acked(struct proposal *p, const void *result)
     free(t);
 }
 
-void raft_world_propose(struct raft_world *w, unsigned id, uint32_t value)
+static struct proposal *write_value(struct raft_world *w, unsigned id, uint32_t value)
 {
     struct toy_proposal *t = check_alloc(sizeof *t);
     t->n = &w->n[id];
@@ -491,7 +491,17 @@ void raft_world_propose(struct raft_world *w, unsigned id, uint32_t value)
     struct writer *out = propose_open(t->n->group, 8);
     writer_u32(out, 4);
     writer_u32(out, value);
-    propose_close(t->n->group, &t->proposal);
+    return &t->proposal;
+}
+
+void raft_world_propose(struct raft_world *w, unsigned id, uint32_t value)
+{
+    propose_close(w->n[id].group, write_value(w, id, value));
+}
+
+void raft_world_propose_piece(struct raft_world *w, unsigned id, uint32_t value)
+{
+    propose_close_piece(w->n[id].group, write_value(w, id, value));
 }
 
 void raft_world_propose_many(struct raft_world *w, unsigned id, unsigned count)

@@ -106,6 +106,7 @@ void raft_world_run(struct raft_world *w, uint64_t ns);
 void raft_world_flush(struct raft_world *w, unsigned id);
 /* Proposes one value on a node. */
 void raft_world_propose(struct raft_world *w, unsigned id, uint32_t value);
+void raft_world_propose_piece(struct raft_world *w, unsigned id, uint32_t value);
 /* The values 0 to count - 1. */
 void raft_world_propose_many(struct raft_world *w, unsigned id, unsigned count);
 /* Proposals that came back, of all nodes; waits until there are so many. */

@@ -259,11 +259,16 @@ bool api_alone(struct api_call *c, uint64_t looks)
 void api_propose(struct api_call *c, void (*done)(struct api_call *, const struct apply_result *))
 {
     /* Another node can't answer a request that takes several commands. */
-    bool whole = c->proposal.done == NULL && c->endpoint->handler != api_account_purge &&
+    bool first = c->proposal.done == NULL;
+    bool whole = first && c->endpoint->handler != api_account_purge &&
                  c->endpoint->handler != api_stream_restore;
     c->result = done;
     c->proposal.done = api_proposed;
-    propose_close(c->engine->o.group, &c->proposal);
+    if (first) {
+        propose_close(c->engine->o.group, &c->proposal);
+    } else {
+        propose_close_piece(c->engine->o.group, &c->proposal);
+    }
     if (whole && reply_note_wanted(c->engine, c->ticket))
         reply_note_propose(c->engine, c->reply_account, c->reply, c->subject);
 }

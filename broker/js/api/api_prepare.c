@@ -75,6 +75,6 @@ bool api_prepare_shared(struct api_call *c, const struct consumer_needs *needs)
     struct command_survey command = {s->id, needs->filters.at, needs->filters.count};
     entry_put_survey(propose_open(c->engine->o.group, entry_survey_bytes(&command)), &command);
     c->proposal.done = part_surveyed;
-    propose_close(c->engine->o.group, &c->proposal);
+    propose_close_piece(c->engine->o.group, &c->proposal);
     return false;
 }

@@ -291,7 +291,6 @@ struct engine {
     struct env_timer unreadable_timer;
     struct list snapshots, restores;
     uint64_t expiry_at_ns; /* what the timer stands for; 0: not started */
-    uint64_t expiry_began_ns, expiry_rests_ns; /* When a piece's apply began; when the next may. */
     bool expiring;
     uint32_t in_flight[256]; /* Requests by a hash of their connection (reply_note.c). */
     struct {

@@ -73,7 +73,7 @@ static void ack_batch_done(struct proposal *p, const void *result)
         struct command_ack c = {
             .stream = b->stream, .consumer = b->consumer, .kind = ACK_ALL, .seq_count = 1};
         entry_put_ack(propose_open(e->o.group, 80), &c, &r->rest.from);
-        propose_close(e->o.group, p);
+        propose_close_piece(e->o.group, p);
         return;
     }
     replies_end(e, &b->replies, r->error == JS_OK);

@@ -16,8 +16,6 @@
 
 #define EXPIRY_MESSAGES 4096            /* of one command */
 #define EXPIRY_RETRY_NS (5 * NS_PER_MS) /* between commands when the last one found nothing */
-#define REST_NS_MIN NS_PER_MS           /* Timers are not finer. */
-#define REST_NS_MAX (50 * NS_PER_MS)
 #define IDLE_GRACE_NS_MAX                                                                          \
     (500 * NS_PER_MS) /* added to inactive_threshold, so that a client that is back wins */
 
@@ -27,17 +25,6 @@ struct expiry {
     uint64_t epoch;
 };
 
-/* Every node applies each piece, and the clients of a node that falls behind wait for it. So the
- * leader rests as long as it has worked: a node of half its speed keeps up. */
-static void rest(struct engine *e)
-{
-    uint64_t now = env_mono_exact(e->o.env).ns;
-    uint64_t took = now - e->expiry_began_ns;
-    struct group_member members[2];
-    if (took < REST_NS_MIN || group_members(e->o.group, members, 2) < 2) return;
-    e->expiry_rests_ns = now + (took < REST_NS_MAX ? took : REST_NS_MAX);
-}
-
 static void expiry_done(struct proposal *p, const void *result)
 {
     struct expiry *x = CONTAINER_OF(p, struct expiry, proposal);
@@ -45,7 +32,6 @@ static void expiry_done(struct proposal *p, const void *result)
     struct engine *e = x->engine;
     if (e->started && x->epoch == e->epoch) {
         e->expiring = false;
-        rest(e);
         if (r->count == 0) {
             e->expiry_at_ns = env_mono(e->o.env).ns + EXPIRY_RETRY_NS;
             env_timer_start(&e->expiry, EXPIRY_RETRY_NS);
@@ -66,7 +52,6 @@ void clockwork_arm(struct engine *e)
     int64_t due = state_expiry_due(e->o.state, &stream);
     if (due == INT64_MAX) return;
     uint64_t at = engine_mono_of(e, due).ns, now = env_mono(e->o.env).ns;
-    if (at < e->expiry_rests_ns) at = e->expiry_rests_ns;
     /* Never later than asked for, and usually asked for anew with every turn that stored something.
      */
     if (e->expiry_at_ns != 0 && at >= e->expiry_at_ns) return;
@@ -94,7 +79,7 @@ void clockwork_timer(struct env_timer *t)
     e->expiring = true;
     engine_hold(e);
     entry_put_expire(propose_open(e->o.group, 64), &c);
-    propose_close(e->o.group, &x->proposal);
+    propose_close_piece(e->o.group, &x->proposal);
 }
 
 /* ---- consumers that nobody uses ---- */

@@ -30,6 +30,8 @@ static const struct rpc messages[] = {
     {.type = RPC_STATUS, .number = 5, .index = 9, .commit = 8, .sync_ns = 7, .flags = 1},
     {.type = RPC_STATUS_ECHO, .number = 5},
     {.type = RPC_SOURCE_FAILED, .candidate = 3},
+    {.type = RPC_APPLIED_ASK, .index = 9},
+    {.type = RPC_APPLIED, .index = 8},
 };
 
 static void small_messages_come_back_as_they_went(void **state)

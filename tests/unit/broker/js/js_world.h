@@ -41,7 +41,7 @@ struct world {
     uint64_t number;
     log_index index;
     int64_t skipped_ns; /* as the leader says it when the clock jumped */
-    bool has_peer;      /* group_members lists a second node */
+    unsigned pieces;    /* Commands that were proposed as pieces. */
     bool leaderless;    /* nothing is committed, no read is answered */
 };
 static struct world *world;
@@ -60,6 +60,16 @@ void propose_close(struct group *g, struct proposal *p)
     }
     world->commands++;
     env_defer(&world->env.base, &world->commit);
+}
+void propose_close_piece(struct group *g, struct proposal *p)
+{
+    world->pieces++;
+    propose_close(g, p);
+}
+uint64_t propose_window(const struct group *g)
+{
+    (void)g;
+    return MIB(2);
 }
 uint64_t propose_outstanding(const struct group *g)
 {
@@ -86,9 +96,7 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
 {
     (void)g;
     if (max != 0) out[0] = (struct group_member){.id = WORLD_SELF, .name = "n1", .voter = true};
-    if (!world->has_peer || max < 2) return 1;
-    out[1] = (struct group_member){.id = WORLD_SELF + 1, .name = "n2", .voter = true};
-    return 2;
+    return 1;
 }
 size_t group_peers(const struct group *g, struct group_peer_status *out, size_t max)
 {

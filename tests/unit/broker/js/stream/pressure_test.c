@@ -9,6 +9,7 @@
 #include "broker/js/stream/pressure.h"
 
 static uint64_t queued;
+static uint64_t window = MIB(2);
 static unsigned releases;
 static unsigned crowdings;
 static bool all_held;
@@ -17,6 +18,12 @@ uint64_t propose_outstanding(const struct group *g)
 {
     (void)g;
     return queued;
+}
+
+uint64_t propose_window(const struct group *g)
+{
+    (void)g;
+    return window;
 }
 
 static void on_pressure(void *ctx, bool hold)
@@ -61,6 +68,11 @@ static void a_queue_that_stays_long_stops_holding_busy_publishers(void **state)
     assert_false(all_held);
     publish(&e, MIB(3));
     assert_int_equal(crowdings, 2);
+
+    publish(&e, 0);
+    window = KIB(512);
+    publish(&e, MIB(1));
+    assert_int_equal(crowdings, 3);
 }
 
 int main(void)

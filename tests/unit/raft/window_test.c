@@ -1,0 +1,70 @@
+/* window_test.c - the window against a model of a disk. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "raft/window.h"
+
+struct disk {
+    uint64_t sync_ns;
+    uint64_t bytes_per_ms;
+};
+
+static struct window window;
+static struct mono now;
+
+static int start(void **state)
+{
+    (void)state;
+    window = (struct window){0};
+    now.ns = NS_PER_S;
+    return 0;
+}
+
+/* A full window waits for two syncs and for its bytes. Now and then a small batch comes alone. */
+static uint64_t window_after(struct disk d, unsigned seconds)
+{
+    uint64_t end = now.ns + seconds * NS_PER_S;
+    for (unsigned i = 0; now.ns < end; i++) {
+        uint64_t took = 2 * d.sync_ns + window_bytes(&window) / d.bytes_per_ms * NS_PER_MS;
+        if (i % 50 == 0) took = d.sync_ns;
+        now.ns += 5 * NS_PER_MS;
+        window_commit(&window, now, took);
+    }
+    return window_bytes(&window);
+}
+
+static void a_fast_disk_has_the_whole_window(void **state)
+{
+    (void)state;
+    assert_int_equal(window_after((struct disk){NS_PER_MS, KIB(500)}, 5), WINDOW_BYTES_MAX);
+}
+
+static void a_saturated_disk_has_the_least_until_it_recovers(void **state)
+{
+    (void)state;
+    assert_int_equal(window_after((struct disk){NS_PER_MS, KIB(20)}, 5), WINDOW_BYTES_MIN);
+    assert_int_equal(window_after((struct disk){NS_PER_MS, KIB(500)}, 2), WINDOW_BYTES_MAX);
+}
+
+static void slow_syncs_alone_do_not_narrow_the_window(void **state)
+{
+    (void)state;
+    struct disk slow = {100 * NS_PER_MS, KIB(500)};
+    assert_int_equal(window_after(slow, 5), WINDOW_BYTES_MAX);
+    (void)window_after((struct disk){NS_PER_MS, KIB(500)}, 5);
+    assert_int_equal(window_after(slow, 25), WINDOW_BYTES_MAX);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(a_fast_disk_has_the_whole_window, start),
+        cmocka_unit_test_setup(a_saturated_disk_has_the_least_until_it_recovers, start),
+        cmocka_unit_test_setup(slow_syncs_alone_do_not_narrow_the_window, start),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
