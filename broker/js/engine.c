@@ -307,8 +307,10 @@ static void on_consumer_updated(void *ctx, struct consumer *c)
 }
 static void on_consumer_counted(void *ctx, struct consumer *c)
 {
+    struct js_consumer *jc = c->engine;
     (void)ctx;
-    engine_consumer_dirty(c->engine);
+    jc->leader.scan = true;
+    engine_consumer_dirty(jc);
 }
 static void on_consumer_deleted(void *ctx, struct consumer *c)
 {

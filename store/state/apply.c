@@ -10,6 +10,7 @@
 #include "store/base/err_exit.h"
 #include "store/state/digest.h"
 #include "store/state/level.h"
+#include "store/state/rows.h"
 #include "store/state/storage_limits.h"
 
 static void apply_level(struct apply *a, struct reader fields);
@@ -116,7 +117,10 @@ void apply_dirty_stream(struct stream *s)
 void apply_dirty_consumer(struct consumer *c)
 {
     if (c->local) return;
-    if (consumer_counting(c)) {
+    if (c->pending.paged + 1 < c->pending.slot_count ||
+        c->given_up.paged + 1 < c->given_up.slot_count)
+        rows_page_out(c);
+    if (consumer_counting(c) || c->revive_from != 0) {
         c->stream->apply->counting = true;
         apply_clock_due(c->stream, apply_clock_age(c->stream->state));
     }

@@ -72,7 +72,7 @@ struct stream_apply {
     struct audience audience;
     struct bulk bulk;
     uint64_t charged; /* Its bytes in the memory budget (rows.c). */
-    bool counting;  /* some consumer is, perhaps */
+    bool counting;    /* some consumer is, perhaps, or revives given-up messages */
     bool restoring; /* fills from a backup */
     bool removed;   /* tell the watcher behind this command */
     struct list_node dirty;
@@ -121,7 +121,7 @@ struct state {
     struct state_item *items;   /* of a delivery */
     size_t items_max;
     char detail[512]; /* of the result at hand */
-    uint64_t deadlines_changed; /* TTLs that were added or expired since the last flush. */
+    uint64_t deadlines_changed; /* TTLs and schedules added or removed since the last flush. */
     struct writer terminations; /* apply_remove_report */
     bool purging;     /* the command at hand is a purge */
     bool waits_for_disk;
@@ -301,7 +301,7 @@ stream_seq apply_clock_seq_at(struct stream *s, int64_t ns);
 void apply_clock_due(struct stream *s, int64_t due_ns);
 /* Returns true if the stream's next expiry needs no read for TTLs and message ids. Otherwise it
  * starts the reads, like store_ready_publish. */
-bool apply_clock_ready(struct stream *s, uint64_t max);
+bool apply_clock_ready(struct stream *s, const struct command_expire *c);
 /* Works its deadline out anew. */
 void apply_clock_refresh(struct stream *s);
 

@@ -162,12 +162,28 @@ static void expire_one(struct stream *s, const struct store_msg *m)
 
 /* ---- expire ---- */
 
-static uint64_t expire_own(struct stream *s, uint64_t max)
+static uint64_t expire_max(const struct command_expire *c)
+{
+    return c->max == 0 || c->max > EXPIRE_MAX ? EXPIRE_MAX : c->max;
+}
+
+static struct expiry_entry horizon_of(const struct command_expire *c)
+{
+    return (struct expiry_entry){c->horizon_ns, c->horizon_seq};
+}
+
+struct command_expire state_expiry_command(struct state *s, uint32_t stream, uint64_t max)
+{
+    struct expiry_entry horizon = ttl_horizon(state_stream_by_id(s, stream));
+    return (struct command_expire){stream, max, horizon.due_ns, horizon.seq};
+}
+
+static uint64_t expire_own(struct stream *s, uint64_t max, struct expiry_entry horizon)
 {
     uint64_t count = 0;
     struct store_msg m;
     stream_seq seq;
-    while (count < max && bulk_allowed(s) && (seq = ttl_take_due(s)) != 0) {
+    while (count < max && bulk_allowed(s) && (seq = ttl_take_due(s, horizon)) != 0) {
         int rc = store_get(s->store, seq, &s->state->cursor, &m);
         apply_read(rc);
         if (rc != 0) continue; /* not counted: how many are left of those is no outcome */
@@ -210,13 +226,18 @@ static bool forget_ids(struct stream *s)
     return true;
 }
 
-/* The next part of what one consumer waits for; false: none does. */
+/* Does the next piece of one consumer's count or revival. Returns false if there is none. */
 static bool count_on(struct stream *s)
 {
     LIST_FOREACH (n, &s->consumer_list) {
         struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
-        if (!consumer_counting(c)) continue;
-        apply_read(consumer_count_on(c));
+        if (consumer_counting(c)) {
+            apply_read(consumer_count_on(c));
+        } else if (c->revive_from != 0) {
+            consumer_revive(c, c->revive_from, s->state->now_ns);
+        } else {
+            continue;
+        }
         apply_dirty_consumer(c);
         if (!consumer_counting(c)) WATCH(s->state, consumer_counted, c);
         return true;
@@ -225,11 +246,11 @@ static bool count_on(struct stream *s)
     return false;
 }
 
-bool apply_clock_ready(struct stream *s, uint64_t max)
+bool apply_clock_ready(struct stream *s, const struct command_expire *c)
 {
     int64_t over_ns = apply_clock_ago(s->state, s->config.duplicate_window_ns);
     bool ids = dedup_ready_expire(&s->apply->dedup, over_ns, EXPIRE_MAX);
-    return ttl_ready(s, max == 0 || max > EXPIRE_MAX ? EXPIRE_MAX : max) && ids;
+    return ttl_ready(s, expire_max(c), horizon_of(c)) && ids;
 }
 
 void apply_clock_expire(struct apply *a, struct reader fields)
@@ -238,10 +259,11 @@ void apply_clock_expire(struct apply *a, struct reader fields)
     if (entry_get_expire(fields, &c) != 0) apply_undecodable(a->state, "an expiry");
     struct stream *s = apply_stream(a, c.stream);
     if (s == NULL) return;
-    uint64_t max = c.max == 0 || c.max > EXPIRE_MAX ? EXPIRE_MAX : c.max;
+    uint64_t max = expire_max(&c);
+    ttl_begin(s, max, horizon_of(&c));
     bulk_allow(a->state);
     uint64_t count = bulk_removal_next(s); /* First, since a client waits for it. */
-    count += expire_own(s, max - count);
+    count += expire_own(s, max - count, horizon_of(&c));
     if (count < max) count += expire_age(s, max - count);
     if (count < max) count += apply_publish_enforce(s, max - count);
     /* Each of these counts as one: the leader only wants to know whether it goes on. */
@@ -249,5 +271,7 @@ void apply_clock_expire(struct apply *a, struct reader fields)
     if (count < max && forget_ids(s)) count++;
     if (count < max && count_on(s)) count++;
     a->result.count = count;
+    /* Replicas may differ in this, which only the proposer uses. */
+    a->result.rest.from = ttl_next_due(s) <= apply_clock_age(a->state);
     apply_clock_refresh(s);
 }

@@ -105,6 +105,7 @@ static void update(struct apply *a,
                    struct consumer_config *to)
 {
     uint16_t refiltered = c->refiltered;
+    int64_t max_deliver = c->config.max_deliver;
     consumer_keep_unnamed(c, to);
     if (check_update(a, c, command, to) != 0) return;
     bool moves = !text_equal(c->config.deliver_subject, to->deliver_subject);
@@ -112,8 +113,8 @@ static void update(struct apply *a,
     rows_config_changed(c);
     /* The subscriber of the old deliver subject is gone and won't ack. */
     if (moves && state_level(a->state) >= LEVEL_CONSUMERS)
-        consumer_expire_pending(c, a->state->now_ns);
-    consumer_revive(c, a->state->now_ns);
+        pending_expire(&c->pending, a->state->now_ns);
+    if (c->config.max_deliver != max_deliver) consumer_revive(c, 1, a->state->now_ns);
     if (c->refiltered != refiltered && c->stream->config.retention == RETENTION_INTEREST)
         bulk_sweep_begin(c->stream, 1);
     apply_dirty_consumer(c);
@@ -177,7 +178,7 @@ void apply_consumer_delete(struct apply *a, struct reader fields)
     struct stream *s = c->stream;
     /* Only the messages that this consumer still needed can have become unneeded. */
     bool needed =
-        c->pending_count + c->given_up.count + c->num_pending != 0 || consumer_counting(c);
+        c->pending.count + c->given_up.count + c->num_pending != 0 || consumer_counting(c);
     stream_seq from = c->refiltered == 0 ? c->ack_floor.sseq + 1 : 1;
     apply_consumer_drop(a->state, c);
     if (s->config.retention != RETENTION_INTEREST) return;
@@ -245,11 +246,11 @@ static size_t deliver_again(struct state *s, struct consumer *c, struct reader l
     stream_seq last = 0;
     for (stream_seq seq = entry_next_seq(&list, &last); seq != 0;
          seq = entry_next_seq(&list, &last)) {
-        struct consumer_pending *p = consumer_find(c, seq);
-        if (p == NULL) continue; /* acked or removed meanwhile */
-        uint64_t cseq = consumer_redeliver(c, p, s->now_ns);
-        c->counted.redelivered += p->deliveries > 1;
-        add_item(s, &count, (struct state_item){seq, cseq, p->deliveries, c->num_pending});
+        struct consumer_pending p;
+        if (!pending_find(&c->pending, seq, &p)) continue; /* acked or removed meanwhile */
+        consumer_redeliver(c, &p, s->now_ns);
+        c->counted.redelivered += p.deliveries > 1;
+        add_item(s, &count, (struct state_item){seq, p.cseq, p.deliveries, c->num_pending});
     }
     return count;
 }
@@ -426,16 +427,12 @@ void apply_consumer_deliver_ahead(struct apply *a, struct reader fields)
 
 /* ---- acks ---- */
 
-/* Acks a message that isn't pending. One that was given up before LEVEL_RETENTION is not recorded,
- * so it is released if it matches the consumer's filters. */
-static uint64_t ack_late(struct consumer *c, stream_seq seq)
+/* Acks a message that is neither pending nor given up. One that was given up before LEVEL_RETENTION
+ * is not recorded, so it is released if it matches the consumer's filters. */
+static uint64_t ack_unknown(struct consumer *c, stream_seq seq)
 {
     struct stream *s = c->stream;
     struct store_head m;
-    if (consumer_settle(c, seq)) {
-        retention_release(s, seq);
-        return 1;
-    }
     if (s->config.retention == RETENTION_LIMITS || seq > c->delivered.sseq) return 0;
     int rc = store_peek(s->store, seq, &s->state->cursor, &m);
     apply_read(rc);
@@ -445,76 +442,82 @@ static uint64_t ack_late(struct consumer *c, stream_seq seq)
 
 static uint64_t ack_one(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
-    const struct consumer_pending *p = consumer_find(c, seq);
+    uint64_t count = c->pending.count;
+    uint64_t redelivered = c->pending.redelivered;
     (void)command;
-    if (p == NULL) {
-        c->counted.acks_late++;
-        return ack_late(c, seq);
-    }
-    c->counted.acked_again += p->deliveries > 1;
-    consumer_settle(c, seq);
+    bool settled = consumer_settle(c, seq);
+    c->counted.acks_late += c->pending.count == count;
+    c->counted.acked_again += redelivered - c->pending.redelivered;
+    if (!settled) return ack_unknown(c, seq);
     retention_release(c->stream, seq);
+    return 1;
+}
+
+/* Makes a pending message due after a delay, or with -1 after ack_wait. */
+static uint64_t ack_delay(struct consumer *c, struct consumer_pending p, int64_t delay_ns)
+{
+    p.time_ns = c->stream->state->now_ns;
+    p.delay_ns = delay_ns;
+    pending_put(&c->pending, p);
     return 1;
 }
 
 static uint64_t ack_nak(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
-    struct consumer_pending *p = consumer_find(c, seq);
-    if (p == NULL) return 0;
-    p->time_ns = c->stream->state->now_ns;
-    p->delay_ns = command->delay_ns > 0 ? command->delay_ns : 0;
-    return 1;
+    struct consumer_pending p;
+    if (!pending_find(&c->pending, seq, &p)) return 0;
+    return ack_delay(c, p, command->delay_ns > 0 ? command->delay_ns : 0);
 }
 
+/* Takes back a delivery that no client got. */
 static uint64_t ack_unsent(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
-    struct consumer_pending *p = consumer_find(c, seq);
-    if (p == NULL || p->cseq != command->cseq) return 0;
-    consumer_undeliver(c, p);
-    return ack_nak(c, command, seq);
+    struct consumer_pending p;
+    if (!pending_find(&c->pending, seq, &p) || p.cseq != command->cseq) return 0;
+    if (p.deliveries > 0) p.deliveries--;
+    return ack_delay(c, p, command->delay_ns > 0 ? command->delay_ns : 0);
 }
 
 static uint64_t ack_progress(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
-    struct consumer_pending *p = consumer_find(c, seq);
+    struct consumer_pending p;
     (void)command;
-    if (p == NULL) return 0;
-    p->time_ns = c->stream->state->now_ns;
-    p->delay_ns = -1;
-    return 1;
+    return pending_find(&c->pending, seq, &p) ? ack_delay(c, p, -1) : 0;
+}
+
+static bool pending_upto(const struct consumer *c, stream_seq seq)
+{
+    return c->pending.count != 0 && pending_first(&c->pending, NULL) <= seq;
 }
 
 /* Acks the pending messages up to seq. An earlier message that was given up stays for dead-letter
  * handling until it is acked by its own sequence. */
 static uint64_t ack_upto(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
+    uint64_t count = 0;
     (void)command;
-    uint64_t count = given_up_find(&c->given_up, seq) != NULL ? ack_late(c, seq) : 0;
-    while (c->pending_count > 0 && c->pending[0].sseq <= seq && bulk_allowed(c->stream)) {
-        stream_seq first = c->pending[0].sseq;
-        c->counted.acked_again += c->pending[0].deliveries > 1;
+    if (pending_find(&c->given_up, seq, NULL)) {
+        count = consumer_settle(c, seq);
+        retention_release(c->stream, seq);
+    }
+    uint64_t redelivered = c->pending.redelivered;
+    if (c->stream->config.retention == RETENTION_LIMITS) count += consumer_settle_upto(c, seq);
+    while (pending_upto(c, seq) && bulk_allowed(c->stream)) {
+        stream_seq first = pending_first(&c->pending, NULL);
         consumer_settle(c, first);
-        if (c->stream->config.retention != RETENTION_LIMITS) bulk_charge(c->stream, 1, 0);
+        bulk_charge(c->stream, 1, 0);
         retention_release(c->stream, first);
         count++;
     }
+    c->counted.acked_again += redelivered - c->pending.redelivered;
     return count;
 }
 
 /* Where an ack means all before it, so does this. */
 static uint64_t ack_term(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
-    const struct consumer_pending *p = consumer_find(c, seq);
-    const struct given_up_run *run = given_up_find(&c->given_up, seq);
-    struct consumer_pending was = {0};
-    if (p != NULL) {
-        was = *p;
-    } else if (run != NULL) {
-        was.cseq = run->cseq + (seq - run->sseq);
-        was.deliveries = run->deliveries;
-    } else {
-        return 0;
-    }
+    struct consumer_pending was;
+    if (!pending_find(&c->pending, seq, &was) && !pending_find(&c->given_up, seq, &was)) return 0;
     bool all =
         ack_policy_all(c->config.ack_policy) && state_level(c->stream->state) >= LEVEL_TERM_ALL;
     uint64_t count = all ? ack_upto(c, command, seq) : consumer_settle(c, seq);
@@ -529,9 +532,10 @@ static uint64_t ack_exhausted(struct consumer *c, const struct command_ack *comm
     (void)command;
     if (state_level(c->stream->state) < LEVEL_RETENTION) return consumer_settle(c, seq);
     /* An update may have raised max_deliver since the leader proposed this. */
-    const struct consumer_pending *p = consumer_find(c, seq);
+    struct consumer_pending p;
     int64_t max = c->config.max_deliver;
-    return p != NULL && max > 0 && p->deliveries >= (uint64_t)max && consumer_give_up(c, seq);
+    return max > 0 && pending_find(&c->pending, seq, &p) && p.deliveries >= (uint64_t)max &&
+           consumer_give_up(c, seq);
 }
 
 /* What each kind does to one sequence; returns how many it settled or changed. */
@@ -556,8 +560,7 @@ void apply_consumer_ack(struct apply *a, struct reader fields)
         uint64_t count = ack_kinds[kind](c, &command, seq);
         bool all = kind == ACK_ALL ||
                    (kind == ACK_TERM && count != 0 && ack_policy_all(c->config.ack_policy));
-        if (all && !bulk_allowed(c->stream) && c->pending_count > 0 && c->pending[0].sseq <= seq)
-            a->result.rest.from = seq;
+        if (all && !bulk_allowed(c->stream) && pending_upto(c, seq)) a->result.rest.from = seq;
         if (count == 0) continue;
         a->result.count += count;
         if (kind != ACK_NAK && kind != ACK_UNSENT) c->ack_floor.last_ns = s->now_ns;

@@ -9,6 +9,7 @@
 #include "store/state/purge.h"
 
 #define COPY_BYTES MIB(1) /* What a copy command takes if every message matches. */
+#define PIECE_MESSAGES 8192 /* The most that a piece of bulk work removes. */
 
 struct needs {
     struct state *state;
@@ -42,11 +43,31 @@ static void need_consumer(struct needs *n, struct stream *s, struct consumer_nee
 
 /* ---- removals ---- */
 
+/* The consumers' pages for the first messages of a span. */
+static void need_pending(struct needs *n, struct stream *s, struct store_span span)
+{
+    if (!next_need(n)) return;
+    stream_seq after = span.from == 0 ? 0 : span.from - 1;
+    bool ready = true;
+    LIST_FOREACH (node, &s->consumer_list) {
+        const struct consumer *c = CONTAINER_OF(node, struct consumer, in_stream);
+        if (!pending_ready_span(&c->pending, after, span.to, PIECE_MESSAGES)) ready = false;
+        if (!pending_ready_span(&c->given_up, after, span.to, PIECE_MESSAGES)) ready = false;
+    }
+    tried(n, ready ? 0 : E_BUSY);
+}
+
+static void need_revival(struct needs *n, const struct consumer *c, stream_seq from)
+{
+    if (next_need(n)) tried(n, consumer_revive_ready(c, from) ? 0 : E_BUSY);
+}
+
 /* The oldest messages of a span, as many as a piece of bulk work removes. */
 static void need_removal(struct needs *n, struct stream *s, struct store_span span)
 {
     need_visit(
         n, s, (struct store_visit){span, .need = STORE_NEED_ROWS, .bytes_max = bulk_bytes_left(s)});
+    need_pending(n, s, span);
 }
 
 static void need_front(struct needs *n, struct stream *s, stream_seq below)
@@ -60,6 +81,7 @@ need_matching(struct needs *n, struct stream *s, const struct text *filter, stru
     need_visit(
         n, s,
         (struct store_visit){span, filter_set_of(filter, 1), STORE_NEED_ROWS, BULK_SCAN_BYTES});
+    need_pending(n, s, span);
 }
 
 /* The removal of a literal subject's messages, or of a span of a wildcard's. */
@@ -94,6 +116,10 @@ static void need_count_part(struct needs *n, struct stream *s)
 {
     LIST_FOREACH (node, &s->consumer_list) {
         const struct consumer *c = CONTAINER_OF(node, struct consumer, in_stream);
+        if (!consumer_counting(c) && c->revive_from != 0) {
+            need_revival(n, c, c->revive_from);
+            return;
+        }
         if (!consumer_counting(c)) continue;
         struct store_span part = c->uncounted;
         if (part.from < stream_counts(s).first) part.from = stream_counts(s).first;
@@ -120,7 +146,7 @@ static void expire_needs(struct needs *n, struct reader fields)
     struct stream *s = NULL;
     if (entry_get_expire(fields, &c) == 0) s = state_stream_by_id(n->state, c.stream);
     if (s == NULL) return;
-    if (next_need(n)) tried(n, apply_clock_ready(s, c.max) ? 0 : E_BUSY);
+    if (next_need(n)) tried(n, apply_clock_ready(s, &c) ? 0 : E_BUSY);
     int64_t allowance = n->state->allowance;
     bulk_allow(n->state); /* As the command will. */
     if (bulk_removal_first(s, &filter, &span)) need_rollup(n, s, filter, span);
@@ -190,6 +216,7 @@ static void consumer_create_needs(struct needs *n, struct reader fields)
     const struct consumer *existing = stream_consumer(s, consumer_config_name(&config));
     struct consumer_needs needs = consumer_needs_config(&config, existing);
     need_consumer(n, s, needs);
+    if (existing != NULL && existing->given_up.count != 0) need_revival(n, existing, 1);
     if (existing != NULL && needs.counts && s->config.retention == RETENTION_INTEREST)
         need_sweep(n, s, 0);
     consumer_config_free(&config);
@@ -213,7 +240,7 @@ static void consumer_delete_needs(struct needs *n, struct reader fields)
     if (entry_get_consumer_delete(fields, &c) == 0)
         consumer = state_consumer_by_id(n->state, c.consumer);
     if (consumer == NULL || consumer->stream->config.retention != RETENTION_INTEREST) return;
-    if (consumer->pending_count + consumer->num_pending != 0)
+    if (consumer->pending.count + consumer->num_pending != 0)
         need_sweep(n, consumer->stream, consumer->ack_floor.sseq + 1);
 }
 

@@ -59,13 +59,40 @@ static bool members_ready(struct state *s, struct reader fields)
     return ready;
 }
 
+/* Checks the pages that would hold the sequence as pending and as given up. */
+static bool consumer_ready(const struct consumer *c, stream_seq seq)
+{
+    bool ready = pending_ready(&c->pending, seq);
+    return pending_ready(&c->given_up, seq) && ready;
+}
+
+static bool pages_ready(struct state *s, const struct consumer *c, struct reader seqs)
+{
+    if (c == NULL || c->pending.evicted + c->given_up.evicted == 0) return true;
+    bool ready = true;
+    stream_seq last = 0;
+    s->ready.warm_commands = 0;
+    for (stream_seq seq; (seq = entry_next_seq(&seqs, &last)) != 0;) {
+        if (consumer_ready(c, seq)) continue;
+        s->ready.commands_left -= s->ready.commands_left != 0;
+        ready = false;
+    }
+    return ready;
+}
+
 static bool ack_ready(struct state *s, struct reader fields)
 {
     struct command_ack c;
     if (entry_get_ack(fields, &c) != 0) return true;
     struct stream *stream = state_stream_by_id(s, c.stream);
-    if (stream == NULL || stream->config.retention == RETENTION_LIMITS) return true;
-    bool ready = true;
+    bool ready = pages_ready(s, state_consumer_by_id(s, c.consumer), c.seqs);
+    if (stream == NULL || stream->config.retention == RETENTION_LIMITS) return ready;
+    if (stream->config.retention == RETENTION_INTEREST && !audience_many(stream)) {
+        LIST_FOREACH (n, &stream->consumer_list) {
+            const struct consumer *other = CONTAINER_OF(n, struct consumer, in_stream);
+            if (other->id != c.consumer && !pages_ready(s, other, c.seqs)) ready = false;
+        }
+    }
     stream_seq last = 0;
     for (unsigned i = 0; i < REMOVALS_AHEAD; i++) {
         stream_seq seq = entry_next_seq(&c.seqs, &last);
@@ -75,12 +102,24 @@ static bool ack_ready(struct state *s, struct reader fields)
     return ready;
 }
 
+static bool deliver_ready(struct state *s, struct reader fields)
+{
+    struct command_deliver c;
+    if (entry_get_deliver(fields, &c) != 0 || c.again_count == 0) return true;
+    return pages_ready(s, state_consumer_by_id(s, c.consumer), c.again);
+}
+
 static bool delete_ready(struct state *s, struct reader fields)
 {
     struct command_msg_delete c;
     if (entry_get_msg_delete(fields, &c) != 0) return true;
     struct stream *stream = state_stream_by_id(s, c.stream);
-    return stream == NULL || store_ready_remove(stream->store, c.seq);
+    if (stream == NULL) return true;
+    bool ready = store_ready_remove(stream->store, c.seq);
+    LIST_FOREACH (n, &stream->consumer_list) {
+        if (!consumer_ready(CONTAINER_OF(n, struct consumer, in_stream), c.seq)) ready = false;
+    }
+    return ready;
 }
 
 static bool expire_ready(struct state *s, struct reader fields)
@@ -88,7 +127,7 @@ static bool expire_ready(struct state *s, struct reader fields)
     struct command_expire c;
     if (entry_get_expire(fields, &c) != 0) return true;
     struct stream *stream = state_stream_by_id(s, c.stream);
-    return stream == NULL || apply_clock_ready(stream, c.max);
+    return stream == NULL || apply_clock_ready(stream, &c);
 }
 
 static bool command_ready(struct state *s, uint8_t type, struct reader fields)
@@ -99,6 +138,7 @@ static bool command_ready(struct state *s, uint8_t type, struct reader fields)
     }
     if (type == COMMAND_PUBLISH) return publish_ready(s, fields);
     if (type == COMMAND_ACK) return ack_ready(s, fields);
+    if (type == COMMAND_DELIVER || type == COMMAND_DELIVER_NEXT) return deliver_ready(s, fields);
     if (type == COMMAND_ATOMIC || type == COMMAND_RUN) return members_ready(s, fields);
     if (type == COMMAND_EXPIRE) return expire_ready(s, fields);
     return type != COMMAND_MSG_DELETE || delete_ready(s, fields);

@@ -43,15 +43,19 @@ struct termination {
 
 #define TERMINATIONS_MAX 1024 /* advisories for one command; more would stall other clients */
 
-/* Notes a pending message that a limit or a delete request removes. The watcher is notified after
- * the command, because it may use the consumer index that the caller is walking. */
-static void terminate(struct consumer *c, const struct consumer_pending *p)
+/* Notes the pending messages in (after, upto] that a limit or a delete request removes. The watcher
+ * is notified after the command, because it may use the consumer index that the caller is walking.
+ */
+static void terminate(struct consumer *c, stream_seq after, stream_seq upto)
 {
     struct state *state = c->stream->state;
-    if (p == NULL || state->purging || c->config.ack_policy == ACK_POLICY_NONE) return;
-    if (state->terminations.bytes >= TERMINATIONS_MAX * sizeof(struct termination)) return;
-    struct termination t = {c->id, p->deliveries, p->sseq, p->first_cseq};
-    writer_put(&state->terminations, &t, sizeof t);
+    struct consumer_pending p = {.sseq = after};
+    if (c->pending.count == 0 || state->purging || c->config.ack_policy == ACK_POLICY_NONE) return;
+    while (state->terminations.bytes < TERMINATIONS_MAX * sizeof(struct termination) &&
+           pending_between(&c->pending, p.sseq, upto, &p)) {
+        struct termination t = {c->id, p.deliveries, p.sseq, p.first_cseq};
+        writer_put(&state->terminations, &t, sizeof t);
+    }
 }
 
 void apply_remove_report(struct state *s)
@@ -69,7 +73,7 @@ void apply_remove_report(struct state *s)
 
 static void tell_one(struct consumer *c, stream_seq seq, struct text subject)
 {
-    if (c->pending_count != 0) terminate(c, consumer_find(c, seq));
+    terminate(c, seq - 1, seq);
     if (consumer_removed(c, seq, subject)) apply_dirty_consumer(c);
 }
 
@@ -162,10 +166,7 @@ uint64_t apply_remove_below(struct stream *s, stream_seq seq)
     {
         bool waited = all && c->num_pending > 0 && !BUG_PURGE_NOT_COUNTED;
         if (waited) c->num_pending = 0;
-        PENDING_FOREACH (p, c) {
-            if (p->sseq >= seq) break;
-            terminate(c, p);
-        }
+        terminate(c, 0, seq - 1);
         if (consumer_removed_upto(c, seq - 1) || waited) apply_dirty_consumer(c);
     }
     s->apply->removed = true;

@@ -144,15 +144,14 @@ static bool consumer_sound(const struct consumer *c)
     if (c->delivered.sseq >= SEQ_END || c->delivered.cseq >= SEQ_END) return false;
     if (c->ack_floor.sseq > c->delivered.sseq || c->ack_floor.cseq > c->delivered.cseq)
         return false;
-    PENDING_FOREACH (p, c) {
+    PENDING_FOREACH (p, &c->pending) {
         if (p->sseq > c->delivered.sseq || p->cseq > c->delivered.cseq || p->first_cseq > p->cseq)
             return false;
         if (p->first_cseq == 0 || p->time_ns < 0) return false;
-        if (given_up_find(&c->given_up, p->sseq) != NULL) return false;
+        if (pending_find(&c->given_up, p->sseq, NULL)) return false;
     }
-    for (size_t i = 0; i < c->given_up.run_count; i++) {
-        const struct given_up_run *run = &c->given_up.runs[i];
-        if (run->cseq > c->delivered.cseq || run->count - 1 > c->delivered.cseq - run->cseq)
+    PENDING_FOREACH (run, &c->given_up) {
+        if (run->cseq > c->delivered.cseq || run->more > c->delivered.cseq - run->cseq)
             return false;
     }
     return config_sound(c);
@@ -292,21 +291,20 @@ static int consumers_fit(struct apply *a, const struct stream *s, const struct s
 static void keep_stored(struct consumer *c)
 {
     struct stream *s = c->stream;
-    struct given_up kept = {.changed = true};
+    struct pending kept = {.changed = true};
     if (c->given_up.count == 0) return;
-    for (size_t i = 0; i < c->given_up.run_count; i++) {
-        const struct given_up_run *run = &c->given_up.runs[i];
+    PENDING_FOREACH (run, &c->given_up) {
         struct store_msg m;
         stream_seq from = run->sseq;
-        while (from < run->sseq + run->count) {
+        while (from <= run->sseq + run->more) {
             int rc = store_next(s->store, &from, NULL, 0, UINT32_MAX, &s->state->cursor, &m);
             apply_read(rc);
-            if (rc != 0 || m.seq >= run->sseq + run->count) break;
+            if (rc != 0 || m.seq > run->sseq + run->more) break;
             uint64_t cseq = run->cseq + (m.seq - run->sseq);
             given_up_add(&kept, (struct given_up_run){m.seq, cseq, 1, run->deliveries});
         }
     }
-    given_up_clear(&c->given_up);
+    pending_clear(&c->given_up);
     c->given_up = kept;
     consumer_move_floor(c);
 }
@@ -322,14 +320,9 @@ static void consumer_settle_missing(struct consumer *c)
     if (c->delivered.sseq > end) c->delivered.sseq = end;
     if (c->ack_floor.sseq > end) c->ack_floor.sseq = end;
     keep_stored(c);
-    size_t missing = 0;
-    stream_seq *seqs = check_alloc(c->pending_count * sizeof *seqs);
-    PENDING_FOREACH (p, c) {
-        if (!store_has(c->stream->store, p->sseq)) seqs[missing++] = p->sseq;
+    PENDING_FOREACH (p, &c->pending) {
+        if (!store_has(c->stream->store, p->sseq)) (void)consumer_settle(c, p->sseq);
     }
-    for (size_t i = 0; i < missing; i++)
-        (void)consumer_settle(c, seqs[i]);
-    free(seqs);
 }
 
 static void settle_consumers(struct stream *s)

@@ -5,6 +5,7 @@
  * for patterns and time zones are read by it alone. Here all of it happens at once: the message
  * for the target is stored, and the schedule moved on or removed. So a schedule fires at most once
  * for each time, whoever leads, and one that was due while nobody did fires late. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "store/base/err.h"
@@ -22,6 +23,7 @@ void apply_schedule_add(struct stream *s, stream_seq seq, int64_t due_ns)
 {
     struct expiry *e = &s->apply->schedules;
     expiry_add(e, (struct expiry_entry){.due_ns = due_ns < 0 ? 1 : due_ns, .seq = seq});
+    s->state->deadlines_changed++;
     expiry_sweep(e, apply_publish_stored, s);
     apply_dirty_stream(s);
 }
@@ -83,27 +85,29 @@ int64_t state_schedule_due(const struct stream *s)
     return first == NULL || schedules_rest(s) ? INT64_MAX : first->due_ns;
 }
 
-static bool item_before(const struct schedule_item *a, const struct expiry_entry *b)
-{
-    return a->due_ns != b->due_ns ? a->due_ns < b->due_ns : a->seq < b->seq;
-}
-
-/* The first `max` of a heap, sorted as they come: those behind one that isn't due aren't either,
- * but they lie anywhere, so all are looked at. */
+/* Takes the heap's first entries in order: each is the least child of those taken before. */
 size_t
 state_schedules(const struct stream *s, int64_t upto_ns, struct schedule_item *out, size_t max)
 {
     const struct expiry *e = &s->apply->schedules;
+    if (schedules_rest(s) || e->count == 0) return 0;
+    size_t *candidates = check_alloc((max + 1) * sizeof *candidates);
+    size_t candidate_count = 1;
     size_t count = 0;
-    if (schedules_rest(s)) return 0;
-    for (size_t i = 0; i < e->count; i++) {
-        const struct expiry_entry *x = &e->heap[i];
-        if (x->due_ns > upto_ns || (count == max && item_before(&out[count - 1], x))) continue;
-        size_t at = count < max ? count++ : count - 1;
-        for (; at > 0 && !item_before(&out[at - 1], x); at--)
-            out[at] = out[at - 1];
-        out[at] = (struct schedule_item){.seq = x->seq, .due_ns = x->due_ns};
+    while (count < max && candidate_count != 0) {
+        size_t least = 0;
+        for (size_t i = 1; i < candidate_count; i++) {
+            if (expiry_before(e->heap[candidates[i]], e->heap[candidates[least]])) least = i;
+        }
+        size_t at = candidates[least];
+        if (e->heap[at].due_ns > upto_ns) break;
+        out[count++] = (struct schedule_item){.seq = e->heap[at].seq, .due_ns = e->heap[at].due_ns};
+        candidates[least] = candidates[--candidate_count];
+        for (size_t child = 2 * at + 1; child <= 2 * at + 2 && child < e->count; child++) {
+            candidates[candidate_count++] = child;
+        }
     }
+    free(candidates);
     return count;
 }
 
@@ -212,13 +216,19 @@ static void firing_store(struct apply *a, struct stream *s, struct firing *f)
 /* ---- the command ---- */
 
 /* Entries of messages that are gone may be there or not, on each node as it comes: only what lives
- * counts, and that is the same everywhere. */
-static const struct expiry_entry *first_living(struct stream *s)
+ * counts, and that is the same everywhere. Those after the item stay: a purge can leave millions.
+ */
+static const struct expiry_entry *
+first_living(struct apply *a, struct stream *s, const struct schedule_item *item)
 {
+    struct expiry_entry named = {.due_ns = item->due_ns, .seq = item->seq};
     const struct expiry_entry *first;
     while ((first = expiry_first(&s->apply->schedules)) != NULL) {
-        if (store_has(s->store, first->seq)) break;
+        if (expiry_before(named, *first) || store_has(s->store, first->seq)) break;
         expiry_pop(&s->apply->schedules);
+        s->state->deadlines_changed++;
+        s->state->work++;
+        a->result.rest.from = 1;
         apply_dirty_stream(s);
     }
     return first;
@@ -239,9 +249,10 @@ static bool still_scheduled(struct stream *s, stream_seq seq)
 static void fire_one(struct apply *a, struct stream *s, const struct schedule_item *item)
 {
     struct store_msg m;
-    const struct expiry_entry *first = first_living(s);
+    const struct expiry_entry *first = first_living(a, s, item);
     if (first == NULL || first->seq != item->seq || first->due_ns != item->due_ns) return;
     expiry_pop(&s->apply->schedules);
+    s->state->deadlines_changed++;
     apply_dirty_stream(s);
     a->result.count++;
     if (!still_scheduled(s, item->seq)) return;

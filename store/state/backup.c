@@ -32,7 +32,7 @@ void backup_put_consumer(struct writer *w, const struct consumer *c)
 {
     size_t at = begin(w, BACKUP_CONSUMER);
     rows_put_consumer(w, c);
-    if (c->given_up.count != 0) given_up_save(&c->given_up, w);
+    if (c->given_up.count != 0) given_up_save(&c->given_up, 0, w);
     finish(w, at);
 }
 

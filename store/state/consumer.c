@@ -10,16 +10,19 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
+#include "store/pages.h"
+#include "store/rows/row_cache.h"
+#include "store/state/apply.h"
 #include "store/state/audience.h"
 #include "store/state/fields.h"
 #include "store/state/latest.h"
 #include "store/state/level.h"
-#include "store/state/pending.h"
 #include "store/state/state.h"
 
 #define SCAN_MAX 1000 /* messages that one consumer_next looks at */
-
-static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns);
+/* These two decide outcomes: changing one needs a new feature level. */
+#define REVIVE_UNITS 8192   /* Of one piece. A message costs one, */
+#define REVIVE_GAP_UNITS 64 /* and at most this many if it is far from the previous one. */
 
 struct consumer *consumer_new(struct stream *s, struct consumer_config *config, int64_t now_ns)
 {
@@ -29,6 +32,9 @@ struct consumer *consumer_new(struct stream *s, struct consumer_config *config, 
     *config = (struct consumer_config){0};
     consumer_config_taken(c);
     c->created_ns = now_ns;
+    uint64_t cache_bytes = row_cache_pages(s->state->store)->bytes_max;
+    pending_fit(&c->pending, cache_bytes);
+    pending_fit(&c->given_up, cache_bytes);
     return c;
 }
 
@@ -39,8 +45,8 @@ void consumer_free(struct consumer *c)
     consumer_config_free(&c->config);
     slice_release(&c->config_json);
     filter_set_free(&c->filters);
-    free(c->pending_base);
-    given_up_clear(&c->given_up);
+    pending_close(&c->pending);
+    pending_close(&c->given_up);
     slice_release(&c->lent);
     latest_free(c->latest);
     free(c);
@@ -269,17 +275,31 @@ static int reset_allowed(const struct consumer *c, stream_seq seq, const char **
     return rc == 0 && seq < start ? E_INVAL : rc;
 }
 
+/* Returns the first message that is pending or given up, or 0. See pending_first. */
+static stream_seq first_unacked(const struct consumer *c, uint64_t *first_cseq)
+{
+    stream_seq pending = pending_first(&c->pending, first_cseq);
+    stream_seq given_up = pending_first(&c->given_up, NULL);
+    if (given_up == 0 || (pending != 0 && pending < given_up)) return pending;
+    return pending_first(&c->given_up, first_cseq);
+}
+
+static void list_unacked(struct latest *list, const struct pending *set, stream_seq upto)
+{
+    struct consumer_pending p = {0};
+    while (pending_between(set, p.sseq, upto, &p)) {
+        latest_add(list, p.sseq);
+    }
+}
+
 /* Of what was the last of its subject at the start, what isn't acked comes again. */
 static void reset_list(struct consumer *c)
 {
-    size_t count = 0;
-    pending_compact(c);
-    while (count < c->pending_count && c->pending[count].sseq <= c->resume)
-        count++;
-    if (count == 0) return;
+    stream_seq first = first_unacked(c, NULL);
+    if (first == 0 || first > c->resume) return;
     struct latest *list = latest_new(state_store(c->stream->state), c->stream->store);
-    for (size_t i = 0; i < count; i++)
-        latest_add(list, c->pending[i].sseq);
+    list_unacked(list, &c->pending, c->resume);
+    list_unacked(list, &c->given_up, c->resume);
     for (stream_seq seq = latest_after(c->latest, 0); seq != 0; seq = latest_after(c->latest, seq))
         latest_add(list, seq);
     drop_list(c);
@@ -294,13 +314,13 @@ int consumer_reset(struct consumer *c, stream_seq seq, const char **why)
     list_whole(c);
     if (seq == 0) seq = c->ack_floor.sseq + 1;
     seq = start_at(c, seq);
-    if (c->resume != 0) revive_below(c, UINT64_MAX, 0); /* for reset_list */
-    given_up_clear(&c->given_up);
     reset_list(c);
     c->delivered.cseq = c->ack_floor.cseq = 0;
     c->delivered.sseq = c->ack_floor.sseq = seq - 1;
     c->delivered.last_ns = c->ack_floor.last_ns = 0;
-    pending_clear(c);
+    pending_clear(&c->pending);
+    pending_clear(&c->given_up);
+    c->revive_from = 0;
     return consumer_recount(c);
 }
 
@@ -390,16 +410,10 @@ int consumer_next(struct consumer *c,
 
 void consumer_move_floor(struct consumer *c)
 {
-    uint64_t cseq = c->delivered.cseq;
-    stream_seq sseq = c->delivered.sseq;
-    if (c->pending_count > 0) {
-        cseq = c->pending[0].first_cseq - 1;
-        sseq = c->pending[0].sseq - 1;
-    }
-    if (c->given_up.count > 0 && c->given_up.runs[0].sseq <= sseq) {
-        cseq = c->given_up.runs[0].cseq - 1;
-        sseq = c->given_up.runs[0].sseq - 1;
-    }
+    uint64_t first_cseq = 0;
+    stream_seq first = first_unacked(c, &first_cseq);
+    uint64_t cseq = first == 0 ? c->delivered.cseq : first_cseq - 1;
+    stream_seq sseq = first == 0 ? c->delivered.sseq : first - 1;
     if (cseq > c->ack_floor.cseq) c->ack_floor.cseq = cseq;
     if (sseq > c->ack_floor.sseq) c->ack_floor.sseq = sseq;
 }
@@ -412,81 +426,66 @@ static void move_floor(struct consumer *c, stream_seq settled)
 
 bool consumer_settle(struct consumer *c, stream_seq sseq)
 {
-    struct consumer_pending *p = consumer_find(c, sseq);
-    if (p != NULL) {
-        pending_remove(c, p);
-    } else if (c->given_up.count == 0 || !given_up_remove(&c->given_up, sseq)) {
+    if (!pending_remove(&c->pending, sseq, NULL) && !pending_remove(&c->given_up, sseq, NULL))
         return false;
-    }
     move_floor(c, sseq);
     return true;
 }
 
-size_t consumer_settle_upto(struct consumer *c, stream_seq sseq)
+uint64_t consumer_settle_upto(struct consumer *c, stream_seq sseq)
 {
-    size_t count = 0;
-    for (; c->pending_count > 0 && c->pending[0].sseq <= sseq; count++)
-        pending_remove(c, c->pending);
-    if (count == 0) return 0;
-    move_floor(c, sseq);
+    uint64_t count = pending_remove_upto(&c->pending, sseq);
+    if (count != 0) move_floor(c, sseq);
     return count;
-}
-
-void consumer_expire_pending(struct consumer *c, int64_t now_ns)
-{
-    PENDING_FOREACH (p, c) {
-        p->time_ns = now_ns;
-        p->delay_ns = 0;
-    }
 }
 
 /* ---- max_deliver ---- */
 
 bool consumer_give_up(struct consumer *c, stream_seq sseq)
 {
-    struct consumer_pending *p = consumer_find(c, sseq);
-    if (p == NULL) return false;
-    given_up_add(&c->given_up, (struct given_up_run){sseq, p->first_cseq, 1, p->deliveries});
-    pending_remove(c, p);
+    struct consumer_pending p;
+    if (!pending_remove(&c->pending, sseq, &p)) return false;
+    given_up_add(&c->given_up, (struct given_up_run){sseq, p.first_cseq, 1, p.deliveries});
     return true;
 }
 
-/* Merges the given-up messages with fewer than `deliveries` deliveries into pending. */
-static void revive_below(struct consumer *c, uint64_t deliveries, int64_t now_ns)
+/* Moves *p to the next given-up message and takes its cost. Returns false at the end of the piece.
+ */
+static bool revive_step(const struct consumer *c, struct consumer_pending *p, int64_t *units)
 {
-    struct given_up back = {0};
-    given_up_split(&c->given_up, deliveries, &back);
-    if (back.count == 0) return;
-    pending_compact(c);
-    struct consumer_pending *all = check_alloc((c->pending_count + back.count) * sizeof *all);
-    size_t count = 0;
-    size_t old = 0;
-    for (const struct given_up_run *run = back.runs; run < back.runs + back.run_count; run++) {
-        while (old < c->pending_count && c->pending[old].sseq < run->sseq) {
-            all[count++] = c->pending[old++];
-        }
-        for (uint64_t i = 0; i < run->count; i++) {
-            all[count++] = (struct consumer_pending){.sseq = run->sseq + i,
-                                                     .cseq = run->cseq + i,
-                                                     .first_cseq = run->cseq + i,
-                                                     .deliveries = run->deliveries,
-                                                     .time_ns = now_ns};
-        }
-        if (run->deliveries > 1) c->redelivered += run->count;
-    }
-    while (old < c->pending_count) {
-        all[count++] = c->pending[old++];
-    }
-    free(c->pending_base);
-    c->pending = c->pending_base = all;
-    c->pending_count = c->pending_max = count;
-    given_up_clear(&back);
+    stream_seq previous = p->sseq;
+    if (*units <= 0 || !pending_after(&c->given_up, previous, p)) return false;
+    uint64_t gap = c->pending.count + c->given_up.count <= REVIVE_UNITS ? 1 : p->sseq - previous;
+    *units -= gap < REVIVE_GAP_UNITS ? (int64_t)gap : REVIVE_GAP_UNITS;
+    return true;
 }
 
-void consumer_revive(struct consumer *c, int64_t now_ns)
+void consumer_revive(struct consumer *c, stream_seq from, int64_t now_ns)
 {
     int64_t max = c->config.max_deliver;
-    revive_below(c, max > 0 ? (uint64_t)max : UINT64_MAX, now_ns);
+    int64_t units = REVIVE_UNITS;
+    struct consumer_pending p = {.sseq = from - 1};
+    while (revive_step(c, &p, &units)) {
+        c->stream->state->work++;
+        if (max > 0 && p.deliveries >= (uint64_t)max) continue;
+        (void)pending_remove(&c->given_up, p.sseq, NULL);
+        p.more = 0;
+        p.time_ns = now_ns;
+        pending_add(&c->pending, p);
+    }
+    c->revive_from = units > 0 ? 0 : p.sseq + 1;
+}
+
+bool consumer_revive_ready(const struct consumer *c, stream_seq from)
+{
+    int64_t units = REVIVE_UNITS;
+    struct consumer_pending p = {.sseq = from - 1};
+    bool ready = true;
+    if (!pending_ready_span(&c->given_up, from - 1, UINT64_MAX, REVIVE_UNITS)) return false;
+    while (c->pending.evicted != 0 && revive_step(c, &p, &units)) {
+        if (!pending_ready(&c->pending, p.sseq)) ready = false;
+    }
+    return ready;
 }
 
 /* ---- deliveries ---- */
@@ -527,7 +526,7 @@ uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns)
         .time_ns = now_ns,
         .delay_ns = -1,
     };
-    pending_push(c, p);
+    pending_add(&c->pending, p);
     return c->delivered.cseq;
 }
 
@@ -548,21 +547,14 @@ void consumer_skip(struct consumer *c, stream_seq to)
     pass_list(c);
 }
 
-uint64_t consumer_redeliver(struct consumer *c, struct consumer_pending *p, int64_t now_ns)
+void consumer_redeliver(struct consumer *c, struct consumer_pending *p, int64_t now_ns)
 {
     p->cseq = ++c->delivered.cseq;
     c->delivered.last_ns = now_ns;
-    if (p->deliveries == 1) c->redelivered++;
     if (!BUG_REDELIVERY_LOST) p->deliveries++;
     p->time_ns = now_ns;
     p->delay_ns = -1;
-    return p->cseq;
-}
-
-void consumer_undeliver(struct consumer *c, struct consumer_pending *p)
-{
-    if (p->deliveries == 2) c->redelivered--;
-    if (p->deliveries > 0) p->deliveries--;
+    pending_put(&c->pending, *p);
 }
 
 /* ---- the stream changed ---- */
@@ -575,7 +567,7 @@ static bool listed(const struct consumer *c, stream_seq sseq)
 bool consumer_needs(struct consumer *c, stream_seq sseq, struct text subject)
 {
     if (sseq <= c->delivered.sseq)
-        return consumer_find(c, sseq) != NULL || given_up_find(&c->given_up, sseq) != NULL;
+        return pending_find(&c->pending, sseq, NULL) || pending_find(&c->given_up, sseq, NULL);
     if (sseq <= c->resume && !listed(c, sseq)) return false;
     return consumer_matches(c, subject); /* also what is listed: the filters may have changed */
 }
@@ -600,7 +592,7 @@ bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject)
 bool consumer_removed_upto(struct consumer *c, stream_seq sseq)
 {
     forget_copies(c, sseq);
-    bool given_up = given_up_remove_upto(&c->given_up, sseq);
+    bool given_up = pending_remove_upto(&c->given_up, sseq) != 0;
     if (given_up) consumer_move_floor(c);
     return consumer_settle_upto(c, sseq) > 0 || given_up;
 }

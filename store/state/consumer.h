@@ -62,17 +62,6 @@ struct consumer_config {
     void *arena;
 };
 
-struct consumer_pending {
-    stream_seq sseq;
-    uint64_t cseq;       /* of the latest delivery */
-    uint64_t first_cseq; /* of the first: what the ack floor counts by */
-    uint32_t deliveries; /* 0: nobody got it so far */
-    bool hole;           /* It was settled; see pending.h. */
-    int64_t time_ns;  /* entry time of the latest delivery, NAK or progress */
-    int64_t delay_ns; /* NAK with delay: due at time + delay; -1: ack_wait or backoff applies; 0: at
-                         once */
-};
-
 struct consumer {
     uint32_t id;
     bool local;
@@ -92,7 +81,6 @@ struct consumer {
      * before all that it counts, is too much. Until nothing is left, nothing is delivered for the
      * first time. */
     struct store_span uncounted;
-    uint64_t redelivered; /* pending ones with deliveries > 1 */
     /* What an operator sees of 'exactly once': counted by each replica since it started, no part of
      * the state. */
     struct {
@@ -100,11 +88,9 @@ struct consumer {
         uint64_t acked_again; /* acks of messages that had been delivered more than once */
         uint64_t acks_late;   /* acks of what wasn't pending any more: suppressed */
     } counted;
-    struct consumer_pending *pending; /* See pending.h. */
-    size_t pending_count, pending_holes, pending_max;
-    struct consumer_pending
-        *pending_base; /* where the array was allocated; pending moves through it */
-    struct given_up given_up;
+    struct pending pending;  /* The messages that await an ack. */
+    struct pending given_up; /* See given_up.h. */
+    stream_seq revive_from;  /* Where consumer_revive continues; 0 if it is complete. */
     /* The last message of each subject, delivered before those after `resume`; NULL if none is
      * left. A local consumer builds the list in parts, and delivers nothing meanwhile. */
     struct latest *latest;
@@ -211,22 +197,20 @@ bool consumer_tracks(const struct consumer *c);
 uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns);
 /* What lies up to `to` is passed over: nothing of it matches, or it is gone. */
 void consumer_skip(struct consumer *c, stream_seq to);
-/* Records another delivery of a pending message. */
-uint64_t consumer_redeliver(struct consumer *c, struct consumer_pending *p, int64_t now_ns);
-/* Takes back a delivery of it that nobody got. */
-void consumer_undeliver(struct consumer *c, struct consumer_pending *p);
-struct consumer_pending *consumer_find(struct consumer *c, stream_seq sseq); /* NULL: not pending */
+/* Records another delivery of a pending message. Changes the copy too. */
+void consumer_redeliver(struct consumer *c, struct consumer_pending *p, int64_t now_ns);
 /* Forgets a message that was acked or removed, and moves the ack floor. Returns true if the message
  * was pending or given up. */
 bool consumer_settle(struct consumer *c, stream_seq sseq);
 /* Forgets the pending messages up to sseq and returns how many there were. Given-up ones stay. */
-size_t consumer_settle_upto(struct consumer *c, stream_seq sseq);
+uint64_t consumer_settle_upto(struct consumer *c, stream_seq sseq);
 /* Stops delivering a pending message that reached max_deliver. Returns false if it isn't pending. */
 bool consumer_give_up(struct consumer *c, stream_seq sseq);
-/* Makes the given-up messages that are below max_deliver again pending and due at once. */
-void consumer_revive(struct consumer *c, int64_t now_ns);
-/* Makes every pending message due at once. */
-void consumer_expire_pending(struct consumer *c, int64_t now_ns);
+/* Makes given-up messages that are below max_deliver pending again and due at once. Does one piece,
+ * starting at `from`, and sets revive_from. */
+void consumer_revive(struct consumer *c, stream_seq from, int64_t now_ns);
+/* Returns true if that piece needs no read. Otherwise it starts the reads, like pending_ready. */
+bool consumer_revive_ready(const struct consumer *c, stream_seq from);
 /* Moves the ack floor up to the first message that is pending or given up, or else to delivered. */
 void consumer_move_floor(struct consumer *c);
 /* Returns true if the message is undelivered and matches, is pending, or was given up. */

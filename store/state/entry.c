@@ -237,9 +237,13 @@ void entry_put_ack(struct writer *w, const struct command_ack *c, const stream_s
 
 void entry_put_expire(struct writer *w, const struct command_expire *c)
 {
-    size_t at = begin(w, COMMAND_EXPIRE);
+    size_t at = begin_of_level(w, COMMAND_EXPIRE, c->horizon_ns != 0 ? LEVEL_PAGED : 1);
     writer_varint(w, c->stream);
     writer_varint(w, c->max);
+    if (c->horizon_ns != 0) {
+        writer_i64(w, c->horizon_ns);
+        writer_varint(w, c->horizon_seq);
+    }
     finish(w, at);
 }
 
@@ -578,6 +582,11 @@ int entry_get_expire(struct reader r, struct command_expire *out)
 {
     *out = (struct command_expire){.stream = get_u32(&r)};
     out->max = reader_varint(&r);
+    if (reader_left(&r) != 0) {
+        out->horizon_ns = reader_i64(&r);
+        out->horizon_seq = reader_varint(&r);
+        if (out->horizon_ns == 0) r.bad = true;
+    }
     return finished(&r);
 }
 

@@ -168,6 +168,9 @@ struct command_ack {
 struct command_expire {
     uint32_t stream;
     uint64_t max; /* at most so many */
+    /* Level 4: only TTLs before this deadline and sequence expire (ttl.h). 0 for no such limit. */
+    int64_t horizon_ns;
+    stream_seq horizon_seq;
 };
 /* What becomes of one schedule. Times are the leader's: patterns and time zones are no matter of
  * apply. */

@@ -17,7 +17,7 @@ static void jump(struct consumer *c, stream_seq to)
     uint32_t level = state_level(c->stream->state);
     if (level < LEVEL_CONSUMERS && !c->local && c->delivered.sseq >= to) return;
     consumer_skip(c, to);
-    if (level >= LEVEL_CONSUMERS || (level >= LEVEL_PURGE && c->pending_count == 0))
+    if (level >= LEVEL_CONSUMERS || (level >= LEVEL_PURGE && c->pending.count == 0))
         consumer_move_floor(c);
     apply_dirty_consumer(c);
 }

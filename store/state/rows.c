@@ -13,10 +13,12 @@
  *   c u32 stream u32 consumer    i64 created; delivered and floor as u64 cseq, u64 sseq, i64 last;
  *                                u64 num pending, u64 resume, u64 list entries passed, u8 has list, pending,
  *                                text32 config, u16 changes of filters, while it is counted (level 2) u64 from,
- *                                u64 to of what isn't yet; pending: u32 count, each varint distance
+ *                                u64 to of what isn't yet, and (level 4) i64 expired, u64 revive from;
+ *                                pending, without the paged ones: u32 count, each varint distance
  *                                of sseq, cseq, first_cseq, deliveries (0: level 3), i64 time, i64 delay
  *   l u32 stream u32 consumer    u32 count, varint distances: last_per_subject, written when it changes
- *   u u32 stream u32 consumer    level 4: given_up.h, written when it changes
+ *   u u32 stream u32 consumer    level 4: given_up.h, without the paged ones, written when it changes
+ *   p, q u32 stream u32 consumer level 4: pending_page.c
  *   b u32 stream                 level 4: bulk.h
  *   d u32 stream u64 chunk       dedup.c
  *   i, j u32 stream ...          level 4: dedup_index.c
@@ -61,13 +63,13 @@ struct expiry_entry rows_deadline_of(struct text key)
 }
 
 /* Rows are deleted only inside a flush; until then their keys wait. */
-static void gone(struct state *s, struct row_key k)
+void rows_delete(struct state *s, struct row_key key)
 {
-    writer_text16(&s->gone_rows, row_key_text(&k));
+    writer_text16(&s->gone_rows, row_key_text(&key));
     writer_u16(&s->gone_rows, 0);
 }
 
-static void gone_range(struct state *s, struct row_key from, struct row_key until)
+void rows_delete_range(struct state *s, struct row_key from, struct row_key until)
 {
     writer_text16(&s->gone_rows, row_key_text(&from));
     writer_text16(&s->gone_rows, row_key_text(&until));
@@ -88,6 +90,20 @@ void rows_charge_stream(struct stream *s)
     struct stream_apply *apply = s->apply;
     charge(s->state, &apply->charged,
            (apply->ttl.resident.max + apply->schedules.max) * sizeof(struct expiry_entry));
+}
+
+void rows_charge_consumer(struct consumer *c)
+{
+    charge(c->stream->state, &c->charged, pending_bytes(&c->pending) + pending_bytes(&c->given_up));
+}
+
+void rows_page_out(struct consumer *c)
+{
+    struct pending_home home = {c->stream->state, c->stream->id, c->id, PENDING_UNACKED};
+    if (state_level(home.state) < LEVEL_PAGED) return;
+    pending_page_out(&c->pending, home);
+    home.kind = PENDING_GIVEN_UP;
+    pending_page_out(&c->given_up, home);
 }
 
 /* ---- saving ---- */
@@ -253,11 +269,11 @@ static void save_stream(struct save *v, struct stream *s)
     put(v, k);
 }
 
-static void save_pending(struct writer *w, const struct consumer *c)
+static void save_pending(struct writer *w, const struct pending *set, bool paged_too)
 {
     stream_seq last = 0;
-    writer_u32(w, (uint32_t)c->pending_count);
-    PENDING_FOREACH (p, c) {
+    writer_u32(w, (uint32_t)(paged_too ? set->count : pending_inline_items(set)));
+    PENDING_FOREACH_AFTER (p, set, paged_too ? 0 : pending_paged_last(set)) {
         writer_varint(w, p->sseq - last);
         writer_varint(w, p->cseq);
         writer_varint(w, p->first_cseq);
@@ -302,7 +318,7 @@ void rows_config_changed(struct consumer *c)
     c->config_json = config_encode(c);
 }
 
-void rows_put_consumer(struct writer *w, const struct consumer *c)
+static void put_consumer(struct writer *w, const struct consumer *c, bool paged_too)
 {
     writer_i64(w, c->created_ns);
     writer_u64(w, c->delivered.cseq);
@@ -315,11 +331,16 @@ void rows_put_consumer(struct writer *w, const struct consumer *c)
     writer_u64(w, c->resume);
     writer_u64(w, c->last_at);
     writer_u8(w, c->latest != NULL);
-    save_pending(w, c);
+    save_pending(w, &c->pending, paged_too);
     struct slice json = c->config_json.at != NULL ? slice_ref(c->config_json) : config_encode(c);
     writer_text32(w, (struct text){(const char *)json.at, json.bytes});
     slice_release(&json);
     writer_u16(w, c->refiltered);
+}
+
+void rows_put_consumer(struct writer *w, const struct consumer *c)
+{
+    put_consumer(w, c, true);
 }
 
 static void save_given_up(struct save *v, struct consumer *c)
@@ -327,19 +348,18 @@ static void save_given_up(struct save *v, struct consumer *c)
     struct row_key k = key_consumer('u', c);
     if (!c->given_up.changed) return;
     c->given_up.changed = false;
-    if (c->given_up.count == 0) {
+    if (pending_inline_items(&c->given_up) == 0) {
         store_del(v->state->store, row_key_text(&k));
         return;
     }
-    given_up_save(&c->given_up, begin(v));
+    given_up_save(&c->given_up, pending_paged_last(&c->given_up), begin(v));
     put(v, k);
 }
 
 static void save_consumer(struct save *v, struct consumer *c)
 {
     save_given_up(v, c);
-    size_t runs_bytes = (c->given_up.erased + c->given_up.run_max) * sizeof *c->given_up.runs;
-    charge(v->state, &c->charged, c->pending_max * sizeof *c->pending + runs_bytes);
+    rows_charge_consumer(c);
     save_list(v, c);
     if (c->list_saved && c->latest == NULL) {
         struct row_key list = key_consumer('l', c);
@@ -347,10 +367,15 @@ static void save_consumer(struct save *v, struct consumer *c)
         c->list_saved = false;
     }
     struct writer *w = begin(v);
-    rows_put_consumer(w, c);
-    if (consumer_counting(c)) { /* no older version gets to see it */
+    put_consumer(w, c, false);
+    bool level_4 = c->pending.expired_ns != 0 || c->revive_from != 0;
+    if (consumer_counting(c) || level_4) { /* no older version gets to see it */
         writer_u64(w, c->uncounted.from);
         writer_u64(w, c->uncounted.to);
+    }
+    if (level_4) {
+        writer_i64(w, c->pending.expired_ns);
+        writer_u64(w, c->revive_from);
     }
     put(v, key_consumer('c', c));
 }
@@ -385,7 +410,7 @@ void rows_save(struct state *s)
 
 static void drop_all(struct stream *s, char letter)
 {
-    gone_range(s->state, row_key_stream(letter, s->id), row_key_stream(letter, s->id + 1));
+    rows_delete_range(s->state, row_key_stream(letter, s->id), row_key_stream(letter, s->id + 1));
 }
 
 /* A deleted range slows reads down until it is compacted, so only ranges that may have rows are. */
@@ -394,13 +419,13 @@ void rows_drop_stream(struct stream *s)
     struct stream_apply *apply = s->apply;
     const struct dedup_index *index = &apply->dedup.index;
     const struct expiry *ttls = &apply->ttl.resident;
-    gone(s->state, row_key_stream('s', s->id));
+    rows_delete(s->state, row_key_stream('s', s->id));
     charge(s->state, &apply->charged, 0);
-    if (apply->bulk.saved) gone(s->state, key_bulk(s));
+    if (apply->bulk.saved) rows_delete(s->state, key_bulk(s));
     if (apply->dedup.tail != 0) drop_all(s, 'd');
     if (index->count != 0 || index->dropped) {
         drop_all(s, 'i');
-        gone(s->state, row_key_stream('j', s->id));
+        rows_delete(s->state, row_key_stream('j', s->id));
     }
     if (apply->ttl.paged || ttls->count + ttls->gone_count != 0) drop_all(s, 'x');
     if (apply->schedules.count + apply->schedules.gone_count != 0) drop_all(s, 't');
@@ -409,7 +434,9 @@ void rows_drop_stream(struct stream *s)
 void rows_drop_consumer(struct consumer *c)
 {
     charge(c->stream->state, &c->charged, 0);
-    gone(c->stream->state, key_consumer('c', c));
-    if (c->list_saved) gone(c->stream->state, key_consumer('l', c));
-    if (c->given_up.count != 0 || c->given_up.changed) gone(c->stream->state, key_consumer('u', c));
+    rows_delete(c->stream->state, key_consumer('c', c));
+    if (c->list_saved) rows_delete(c->stream->state, key_consumer('l', c));
+    pending_clear(&c->pending);
+    pending_clear(&c->given_up);
+    if (c->given_up.changed) rows_delete(c->stream->state, key_consumer('u', c));
 }

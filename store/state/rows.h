@@ -13,8 +13,14 @@ NODISCARD int rows_load(struct state *s);
 /* The object is about to go: its rows must too. */
 void rows_drop_stream(struct stream *s);
 void rows_drop_consumer(struct consumer *c);
-/* A consumer's row behind its format byte; and one read and linked into the stream under that id
- * (0 in a row: never). E_CORRUPT: nothing was made. */
+/* Makes the next flush delete a row, or those in [from, until), before it writes any. */
+void rows_delete(struct state *s, struct row_key key);
+void rows_delete_range(struct state *s, struct row_key from, struct row_key until);
+/* From LEVEL_PAGED on, moves a consumer's full pages of pending messages to rows of their own. The
+ * consumer must be marked dirty. */
+void rows_page_out(struct consumer *c);
+/* A consumer's row behind its format byte, with all of its pending messages; and one read and
+ * linked into the stream under that id (0 in a row: never). E_CORRUPT: nothing was made. */
 void rows_put_consumer(struct writer *w, const struct consumer *c);
 NODISCARD int rows_get_consumer(struct stream *s, struct reader *r, uint32_t id);
 /* Encodes a replicated consumer's config, so that a flush of many consumers only copies it. Call it
@@ -23,6 +29,8 @@ void rows_config_changed(struct consumer *c);
 
 /* Brings the stream's deadlines up to date in the memory budget. */
 void rows_charge_stream(struct stream *s);
+/* The same for a consumer's pending and given-up messages. */
+void rows_charge_consumer(struct consumer *c);
 /* The key of a TTL ('x') or a schedule ('t'), and the deadline in such a key. */
 struct row_key rows_deadline_key(char letter, uint32_t stream, struct expiry_entry e);
 struct expiry_entry rows_deadline_of(struct text key);

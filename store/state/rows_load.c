@@ -198,20 +198,16 @@ static void load_pending(struct consumer *c, struct reader *r)
     uint32_t count = reader_u32(r), level = state_level(c->stream->state);
     stream_seq last = 0;
     if (count > reader_left(r) / 20) r->bad = true; /* the least that an entry takes */
-    if (r->bad || count == 0) return;
-    c->pending_base = c->pending = check_alloc(count * sizeof *c->pending);
-    c->pending_max = count;
     for (uint32_t i = 0; i < count && !r->bad; i++) {
-        struct consumer_pending *p = &c->pending[c->pending_count++];
-        p->sseq = last + reader_varint(r);
-        p->cseq = reader_varint(r);
-        p->first_cseq = reader_varint(r);
-        p->deliveries = (uint32_t)reader_varint(r);
-        p->time_ns = reader_i64(r);
-        p->delay_ns = reader_i64(r);
-        if (p->sseq <= last || (p->deliveries == 0 && level < LEVEL_UNSENT)) r->bad = true;
-        if (p->deliveries > 1) c->redelivered++;
-        last = p->sseq;
+        struct consumer_pending p = {.sseq = last + reader_varint(r)};
+        p.cseq = reader_varint(r);
+        p.first_cseq = reader_varint(r);
+        p.deliveries = (uint32_t)reader_varint(r);
+        p.time_ns = reader_i64(r);
+        p.delay_ns = reader_i64(r);
+        if (p.sseq <= last || (p.deliveries == 0 && level < LEVEL_UNSENT)) r->bad = true;
+        if (!r->bad) pending_add(&c->pending, p);
+        last = p.sseq;
     }
 }
 
@@ -260,7 +256,11 @@ static int load_consumer(struct state *s, struct text key, struct reader *r)
     struct consumer *c = state_consumer_by_id(s, id);
     c->uncounted.from = reader_u64(r);
     c->uncounted.to = reader_u64(r);
-    stream->apply->counting = true;
+    if (reader_left(r) != 0) {
+        c->pending.expired_ns = reader_i64(r);
+        c->revive_from = reader_u64(r);
+    }
+    if (consumer_counting(c) || c->revive_from != 0) stream->apply->counting = true;
     return r->bad ? E_CORRUPT : 0;
 }
 
@@ -290,6 +290,16 @@ static int load_given_up(struct state *s, struct text key, struct reader *r)
     return rc;
 }
 
+static int load_pending_page(struct state *s, struct text key, struct reader *r)
+{
+    struct consumer *c = state_consumer_by_id(s, (uint32_t)row_key_number(key, 5, 4));
+    uint64_t kind = row_key_number(key, 9, 1);
+    if (c == NULL || c->stream != stream_of(s, key) || kind >= PENDING_KINDS) return E_CORRUPT;
+    struct pending_home home = {s, c->stream->id, c->id, (enum pending_kind)kind};
+    return pending_load_slot(kind == PENDING_UNACKED ? &c->pending : &c->given_up, home,
+                             row_key_number(key, 10, 8), r);
+}
+
 /* Each refers only to rows above it. */
 static const struct table tables[] = {
     {'v', "level", 1, load_level, NULL},
@@ -305,6 +315,7 @@ static const struct table tables[] = {
     {'c', "consumer", 9, load_consumer, NULL},
     {'l', "consumer's list", 9, load_list, NULL},
     {'u', "consumer's given-up messages", 9, load_given_up, NULL},
+    {'p', "consumer's pending messages", 18, load_pending_page, NULL},
     {'b', "bulk work", 5, load_bulk, NULL},
 };
 
@@ -338,11 +349,12 @@ static int load_table(struct state *s, const struct table *t)
     return 0;
 }
 
-static int check_lists(struct state *s)
+static int finish_consumers(struct state *s)
 {
     struct consumer *c;
     for (size_t at = 0; (c = map_next(&s->consumers, &at)) != NULL;) {
         if (c->list_saved && c->latest == NULL) return E_CORRUPT;
+        rows_charge_consumer(c);
     }
     return 0;
 }
@@ -363,7 +375,7 @@ int rows_load(struct state *s)
     for (const struct table *t = tables; t < ARRAY_END(tables) && rc == 0; t++) {
         rc = load_table(s, t);
     }
-    if (rc == 0) rc = check_lists(s);
+    if (rc == 0) rc = finish_consumers(s);
     if (rc != 0) return rc;
     struct stream *stream;
     storage_limits_recount(s);
@@ -371,6 +383,7 @@ int rows_load(struct state *s)
         const struct dedup *ids = &stream->apply->dedup;
         if (dedup_paged(ids) && ids->head == ids->tail) return E_CORRUPT;
         sources_link(stream);
+        rows_charge_stream(stream);
         if (may_be_due(stream)) apply_clock_due(stream, INT64_MIN);
     }
     return 0;

@@ -17,7 +17,7 @@
 struct state;
 
 /* What a purge, or an ack of all messages up to `from`, has still to do: whoever proposed it goes
- * on with this. from 0: nothing. */
+ * on with this. from 0: nothing. After an expiry or a firing it is 1 if another should follow. */
 struct apply_rest {
     uint64_t from, below, left;
 };
@@ -89,7 +89,8 @@ struct state_watcher {
     void (*consumer_created)(void *ctx, struct consumer *c);
     void (*consumer_updated)(void *ctx, struct consumer *c);
     void (*consumer_deleted)(void *ctx, struct consumer *c);
-    void (*consumer_counted)(void *ctx, struct consumer *c); /* num_pending is exact now */
+    /* num_pending is exact now, or given-up messages became pending again. */
+    void (*consumer_counted)(void *ctx, struct consumer *c);
     void (*delivered)(void *ctx, struct consumer *c, const struct state_delivery *d);
     void (*acked)(void *ctx, struct consumer *c, enum ack_kind kind, stream_seq seq);
     void (*terminated)(void *ctx,
@@ -175,6 +176,8 @@ struct server_limits state_server_limits(const struct state *s);
 /* When, as entries' time, the next message of any stream is due to expire by max_age, TTL;
  * INT64_MAX: never. Leader only asks. */
 int64_t state_expiry_due(struct state *s, uint32_t *stream);
+/* Returns the command that the leader proposes for that stream then. */
+struct command_expire state_expiry_command(struct state *s, uint32_t stream, uint64_t max);
 /* When, as entries' time, the stream's next schedule is due, perhaps too early; INT64_MAX: none. */
 int64_t state_schedule_due(const struct stream *s);
 /* Those due by then, at most max, in the order in which a command must name them; next_ns and move

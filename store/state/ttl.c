@@ -1,11 +1,13 @@
 #include "store/state/ttl.h"
 
 #include "store/base/err.h"
+#include "store/state/level.h"
 #include "store/state/rows.h"
 
 #define RESIDENT_MAX 65536    /* A larger heap is dropped after a flush. */
 #define RESIDENT_MAX_TIGHT 64 /* The same while the budget is used up. */
 #define SWEEP_ROWS_MAX 65536
+#define PIECES_AHEAD 8 /* That one expiry reads beyond its horizon. */
 #define KEY_BYTES 21
 
 /* The next rows of a stream. */
@@ -55,7 +57,10 @@ static bool visit_piece(struct stream *s, struct expiry_entry *from, bool load)
 static void load_piece(struct stream *s)
 {
     struct ttl *t = &s->apply->ttl;
+    struct expiry_entry end = {.due_ns = apply_clock_age(s->state), .seq = UINT64_MAX};
     t->paged = visit_piece(s, &t->stored_from, true);
+    if (t->paged && expiry_before(t->stored_from, end)) end = t->stored_from;
+    if (expiry_before(t->read_until, end)) t->read_until = end;
 }
 
 /* Does for the rows what expiry_sweep does for the heap. It checks two for each message that was
@@ -99,15 +104,56 @@ int64_t ttl_next_due(const struct stream *s)
     return t->resident.count == 0 ? INT64_MAX : expiry_first(&t->resident)->due_ns;
 }
 
-stream_seq ttl_take_due(struct stream *s)
+struct expiry_entry ttl_horizon(const struct stream *s)
+{
+    const struct ttl *t = &s->apply->ttl;
+    if (!t->paged || state_level(s->state) < LEVEL_PAGED) return (struct expiry_entry){0};
+    /* When a flush drops the heap, stored_from goes back. The expiry must still make progress. */
+    return expiry_before(t->stored_from, t->read_until) ? t->read_until : t->stored_from;
+}
+
+static bool within(struct expiry_entry entry, struct expiry_entry horizon)
+{
+    return horizon.due_ns == 0 || expiry_before(entry, horizon);
+}
+
+/* Loads the due rows for an expiry. Returns false if it started a read that apply waits for. */
+static bool load_due(struct stream *s, uint64_t count, struct expiry_entry horizon, bool waits)
+{
+    struct ttl *t = &s->apply->ttl;
+    if (t->loaded > t->resident.count) t->loaded = t->resident.count;
+    while (t->paged && t->loaded < count && t->stored_from.due_ns <= apply_clock_age(s->state)) {
+        bool ahead = !within(t->stored_from, horizon);
+        if (ahead && t->pieces_ahead == PIECES_AHEAD) break;
+        struct piece piece = piece_from(s, t->stored_from);
+        if (waits && !row_cache_ready(s->state->store, piece_query(&piece))) return false;
+        load_piece(s);
+        t->pieces_ahead += ahead;
+    }
+    return true;
+}
+
+bool ttl_ready(struct stream *s, uint64_t count, struct expiry_entry horizon)
+{
+    return load_due(s, count, horizon, true);
+}
+
+void ttl_begin(struct stream *s, uint64_t count, struct expiry_entry horizon)
+{
+    (void)load_due(s, count, horizon, false);
+    s->apply->ttl.pieces_ahead = 0;
+}
+
+stream_seq ttl_take_due(struct stream *s, struct expiry_entry horizon)
 {
     struct ttl *t = &s->apply->ttl;
     int64_t now_ns = apply_clock_age(s->state);
-    while (stored_first(t) && t->stored_from.due_ns <= now_ns) {
+    while (stored_first(t) && t->stored_from.due_ns <= now_ns && within(t->stored_from, horizon)) {
         load_piece(s);
     }
     const struct expiry_entry *first = expiry_first(&t->resident);
-    if (first == NULL || first->due_ns > now_ns) return 0;
+    if (first == NULL || first->due_ns > now_ns || !within(*first, horizon)) return 0;
+    s->state->work++;
     stream_seq seq = first->seq;
     expiry_pop(&t->resident);
     t->loaded -= t->loaded != 0;
@@ -115,18 +161,6 @@ stream_seq ttl_take_due(struct stream *s)
     s->state->deadlines_changed++;
     apply_dirty_stream(s);
     return seq;
-}
-
-bool ttl_ready(struct stream *s, uint64_t count)
-{
-    struct ttl *t = &s->apply->ttl;
-    if (t->loaded > t->resident.count) t->loaded = t->resident.count;
-    while (t->paged && t->loaded < count && t->stored_from.due_ns <= apply_clock_age(s->state)) {
-        struct piece piece = piece_from(s, t->stored_from);
-        if (!row_cache_ready(s->state->store, piece_query(&piece))) return false;
-        load_piece(s);
-    }
-    return true;
 }
 
 void ttl_load_first(struct stream *s, struct expiry_entry entry)

@@ -393,7 +393,8 @@ uint64_t state_world_expire(struct state_world *w, struct stream *s, uint64_t ma
 {
     struct writer commands;
     writer_init(&commands, 0);
-    entry_put_expire(&commands, &(struct command_expire){.stream = s->id, .max = max});
+    struct command_expire c = state_expiry_command(w->state, s->id, max);
+    entry_put_expire(&commands, &c);
     state_world_apply(w, &commands);
     return w->result.count;
 }

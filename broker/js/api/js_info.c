@@ -326,8 +326,8 @@ static void info_acks(const struct consumer *c, struct json_out *j)
     } else {
         info_sequence(j, "ack_floor", c->delivered.cseq, c->delivered.sseq, c->delivered.last_ns);
     }
-    json_out_u64(j, "num_ack_pending", acks ? c->pending_count : 0);
-    json_out_u64(j, "num_redelivered", c->redelivered + given_up);
+    json_out_u64(j, "num_ack_pending", acks ? c->pending.count : 0);
+    json_out_u64(j, "num_redelivered", c->pending.redelivered + given_up);
 }
 
 void js_info_consumer_members(struct engine *e, struct consumer *c, struct json_out *j)

@@ -42,7 +42,7 @@ static void write_pending(const struct consumer *c, struct json_out *j)
 {
     char key[KEY_BYTES];
     json_out_object(j, "pending");
-    PENDING_FOREACH (p, c) {
+    PENDING_FOREACH (p, &c->pending) {
         json_out_object(j, key_of(p->sseq, key));
         json_out_u64(j, "Sequence", p->first_cseq);
         json_out_i64(j, "Timestamp", p->time_ns);
@@ -58,14 +58,12 @@ static void write_redelivered(const struct consumer *c, struct json_out *j)
     char key[KEY_BYTES];
     size_t listed = 0;
     json_out_object(j, "redelivered");
-    PENDING_FOREACH (p, c) {
+    PENDING_FOREACH (p, &c->pending) {
         if (p->deliveries > 1) json_out_u64(j, key_of(p->sseq, key), p->deliveries - 1);
     }
-    for (size_t i = 0; i < c->given_up.run_count; i++) {
-        const struct given_up_run *run = &c->given_up.runs[i];
-        for (uint64_t k = 0; k < run->count && listed < GIVEN_UP_LISTED_MAX; k++, listed++) {
-            json_out_u64(j, key_of(run->sseq + k, key), run->deliveries);
-        }
+    struct consumer_pending last = {0};
+    while (listed++ < GIVEN_UP_LISTED_MAX && pending_after(&c->given_up, last.sseq, &last)) {
+        json_out_u64(j, key_of(last.sseq, key), last.deliveries);
     }
     json_out_object_end(j);
 }
@@ -86,7 +84,7 @@ void archive_consumer_write(const struct consumer *c, struct json_out *j)
     if (c->given_up.count != 0) {
         struct writer runs;
         writer_init(&runs, KIB(1));
-        given_up_save(&c->given_up, &runs);
+        given_up_save(&c->given_up, 0, &runs);
         json_out_base64(j, "given_up", writer_all(&runs));
         writer_free(&runs);
     }
@@ -160,12 +158,13 @@ static void read_pending(struct reading *r, json_t *state)
         const json_t *p = json_object_get(map, key_of(seqs[i], key));
         uint64_t first = delivery_within(c, (uint64_t)number_in(r, p, "Sequence", 0));
         uint64_t latest = (uint64_t)number_in(r, p, "Latest", (int64_t)first);
-        pending_push(c, (struct consumer_pending){.sseq = seqs[i],
-                                                  .cseq = latest,
-                                                  .first_cseq = first,
-                                                  .deliveries = redeliveries(r, state, key) + 1,
-                                                  .time_ns = number_in(r, p, "Timestamp", 0),
-                                                  .delay_ns = number_in(r, p, "Delay", -1)});
+        pending_add(&c->pending,
+                    (struct consumer_pending){.sseq = seqs[i],
+                                              .cseq = latest,
+                                              .first_cseq = first,
+                                              .deliveries = redeliveries(r, state, key) + 1,
+                                              .time_ns = number_in(r, p, "Timestamp", 0),
+                                              .delay_ns = number_in(r, p, "Delay", -1)});
     }
     free(seqs);
 }
@@ -278,8 +277,8 @@ int archive_consumer_read(struct text name,
         if (r.bad) why = "its state is malformed";
         /* A direct consumer serves a mirror on the other server, which creates it again. */
         if (!r.bad && !r.consumer.config.direct) backup_put_consumer(records, &r.consumer);
-        pending_clear(&r.consumer);
-        given_up_clear(&r.consumer.given_up);
+        pending_close(&r.consumer.pending);
+        pending_close(&r.consumer.given_up);
         consumer_config_free(&r.consumer.config);
     }
     json_decref(root);

@@ -121,13 +121,17 @@ void advisory_max_deliver(struct js_consumer *jc, stream_seq seq, uint32_t deliv
 }
 
 /* From the node that the client's NAK came to. */
-void advisory_nak(struct js_consumer *jc, const struct consumer_pending *p)
+void advisory_nak(struct js_consumer *jc, stream_seq seq)
 {
     struct advisory a;
+    struct consumer_pending p;
+    advisory_subject(&a, "CONSUMER.MSG_NAKED", jc->stream->name, jc->consumer->name);
+    if (!heard(jc->engine, jc->stream->account, a.subject)) return; /* The look-up may read. */
+    if (!pending_find(&jc->consumer->pending, seq, &p)) return;
     if (!advisory_message(&a, jc, "CONSUMER.MSG_NAKED", "nak")) return;
-    json_out_u64(&a.j, "consumer_seq", p->cseq);
-    json_out_u64(&a.j, "stream_seq", p->sseq);
-    json_out_u64(&a.j, "deliveries", p->deliveries);
+    json_out_u64(&a.j, "consumer_seq", p.cseq);
+    json_out_u64(&a.j, "stream_seq", p.sseq);
+    json_out_u64(&a.j, "deliveries", p.deliveries);
     advisory_close(&a);
 }
 
@@ -157,22 +161,23 @@ static bool ack_sampled(struct js_consumer *jc)
 }
 
 /* From the node that the client's ack came to. */
-void advisory_ack(struct js_consumer *jc, const struct consumer_pending *p)
+void advisory_ack(struct js_consumer *jc, stream_seq seq)
 {
     struct advisory a;
-    if (!ack_sampled(jc)) return;
+    struct consumer_pending p;
+    if (!ack_sampled(jc) || !pending_find(&jc->consumer->pending, seq, &p)) return;
     snprintf(a.subject, sizeof a.subject, "$JS.EVENT.METRIC.CONSUMER.ACK.%s.%.*s", jc->stream->name,
              (int)jc->consumer->name.bytes, jc->consumer->name.at);
     if (!advisory_open(&a, jc->engine, jc->stream->account,
                        "io.nats.jetstream.metric.v1.consumer_ack"))
         return;
-    int64_t waited = engine_now(jc->engine) - p->time_ns;
+    int64_t waited = engine_now(jc->engine) - p.time_ns;
     json_out_string(&a.j, "stream", jc->stream->name);
     json_out_text(&a.j, "consumer", jc->consumer->name);
-    json_out_u64(&a.j, "consumer_seq", p->cseq);
-    json_out_u64(&a.j, "stream_seq", p->sseq);
+    json_out_u64(&a.j, "consumer_seq", p.cseq);
+    json_out_u64(&a.j, "stream_seq", p.sseq);
     json_out_i64(&a.j, "ack_time", waited > 0 ? waited : 0);
-    json_out_u64(&a.j, "deliveries", p->deliveries);
+    json_out_u64(&a.j, "deliveries", p.deliveries);
     advisory_close(&a);
 }
 

@@ -15,7 +15,7 @@ void advisory_consumer(struct engine *e,
 /* An atomic batch won't come to its end. */
 void advisory_abandoned(struct js_stream *js, struct text batch, const char *reason);
 void advisory_max_deliver(struct js_consumer *jc, stream_seq seq, uint32_t deliveries);
-void advisory_nak(struct js_consumer *jc, const struct consumer_pending *p);
+void advisory_nak(struct js_consumer *jc, stream_seq seq);
 void advisory_terminated(struct js_consumer *jc,
                          stream_seq seq,
                          uint64_t cseq,
@@ -25,7 +25,7 @@ void advisory_terminated(struct js_consumer *jc,
 void advisory_pin(struct js_consumer *jc, const char *reason);
 void advisory_pause(struct js_consumer *jc);
 /* A sampled ack's figures (9.5). */
-void advisory_ack(struct js_consumer *jc, const struct consumer_pending *p);
+void advisory_ack(struct js_consumer *jc, stream_seq seq);
 
 /* Returns true if a subscriber would get the account's API audit. */
 bool advisory_api_wanted(struct engine *e, struct account *a);

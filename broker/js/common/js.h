@@ -157,6 +157,18 @@ struct js_pin {
     struct wheel_entry timer;
 };
 
+/* A pass of redeliver.c over a consumer's pending messages. Times are monotonic. */
+struct js_pass {
+    bool active;
+    bool overflowed;      /* More messages are due than the list of redeliveries holds. */
+    unsigned giving_up;   /* Commands that give messages up and aren't applied yet. */
+    unsigned waits;       /* For the read of the current page. */
+    stream_seq after;     /* The last message that it has checked. */
+    uint64_t work;        /* Pages and messages that it has checked. */
+    uint64_t earliest_ns; /* The next deadline. */
+    uint64_t latest_ns;   /* The latest deadline that any pass or delivery has seen. */
+};
+
 /* The leader's role: choosing what a consumer gets next (deliver.c). For a local consumer its own
  * node has this role. */
 struct js_leader_role {
@@ -172,7 +184,9 @@ struct js_leader_role {
     stream_seq *again;   /* due for redelivery, ascending */
     size_t again_count, again_at, again_max;
     unsigned again_flights; /* commands with redeliveries that aren't applied yet */
-    bool scan;
+    bool scan;              /* A new pass over the pending messages is needed. */
+    struct js_pass pass;
+    int64_t notes_offset_ns; /* Entry time less monotonic time when the passes began their notes. */
     bool skip_due; /* a request came: move delivered to the end if no message matches */
     bool elected;  /* the leader-elected advisory is still to be sent */
     struct wheel_entry redeliver, pause, idle, pace;

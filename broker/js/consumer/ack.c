@@ -20,6 +20,8 @@
 #include "store/state/level.h"
 
 #define ACK_COMMAND_SEQS 8192 /* of one command */
+#define ACK_COMMAND_PAGES 64  /* About how many pages of pending.h one command changes. */
+#define ACK_PAGE_SEQS 256     /* Acks that are so far apart count as being in different pages. */
 #define ACK_UNDELIVERABLE_NS (100 * (int64_t)NS_PER_MS)
 #define ACK_REASON_BYTES UINT16_MAX /* of a +TERM: what the command can carry; the rest is cut */
 
@@ -159,9 +161,26 @@ static size_t ack_all_needed(const struct consumer *c, stream_seq *seqs, size_t 
 {
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (i + 1 == count || given_up_find(&c->given_up, seqs[i]) != NULL) seqs[kept++] = seqs[i];
+        if (i + 1 == count || !pending_resident(&c->given_up, seqs[i]) ||
+            pending_find(&c->given_up, seqs[i], NULL))
+            seqs[kept++] = seqs[i];
     }
     return kept;
+}
+
+/* Returns how many of the ascending acks go into one command. Apply may have to read a page for
+ * each ack of a large set, and can pause only between commands. */
+static size_t command_seqs(const struct consumer *c, const stream_seq *seqs, size_t count)
+{
+    if (count > ACK_COMMAND_SEQS) count = ACK_COMMAND_SEQS;
+    if (c->pending.paged + c->given_up.paged <= ACK_COMMAND_PAGES) return count;
+    uint64_t distance = 0;
+    size_t n = 1;
+    for (; n < count && distance < (uint64_t)ACK_COMMAND_PAGES * ACK_PAGE_SEQS; n++) {
+        uint64_t gap = seqs[n] - seqs[n - 1];
+        distance += gap < ACK_PAGE_SEQS ? gap : ACK_PAGE_SEQS;
+    }
+    return n;
 }
 
 void ack_flush(struct js_consumer *jc)
@@ -173,8 +192,8 @@ void ack_flush(struct js_consumer *jc)
     struct list none;
     list_init(&none);
     if (all) count = ack_all_needed(jc->consumer, a->seqs, count);
-    for (size_t at = 0; at < count; at += ACK_COMMAND_SEQS) {
-        size_t n = count - at < ACK_COMMAND_SEQS ? count - at : ACK_COMMAND_SEQS;
+    for (size_t at = 0, n; at < count; at += n) {
+        n = command_seqs(jc->consumer, a->seqs + at, count - at);
         struct command_ack c = {.kind = all ? ACK_ALL : ACK_ACK, .seq_count = (uint32_t)n};
         ack_propose(jc, &c, a->seqs + at, at + n == count ? &a->replies : &none);
     }
@@ -228,10 +247,9 @@ void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, s
     struct command_ack back = {.kind = unsent ? ACK_UNSENT : ACK_NAK,
                                .delay_ns = ACK_UNDELIVERABLE_NS};
     for (size_t i = 0; c != NULL && i < count; i++) {
-        struct consumer_pending *p = consumer_find(c, items[i].sseq);
-        if (p == NULL || p->cseq != items[i].cseq) continue;
-        if (!unsent && c->config.max_deliver > 0 &&
-            p->deliveries >= (uint64_t)c->config.max_deliver)
+        struct consumer_pending p;
+        if (!pending_find(&c->pending, items[i].sseq, &p) || p.cseq != items[i].cseq) continue;
+        if (!unsent && c->config.max_deliver > 0 && p.deliveries >= (uint64_t)c->config.max_deliver)
             continue;
         back.cseq = items[i].cseq;
         ack_one(jc, back, items[i].sseq, NULL);
@@ -262,10 +280,9 @@ static int64_t nak_delay(struct text argument)
 static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const struct message *m)
 {
     struct text argument;
-    const struct consumer_pending *p = consumer_find(jc->consumer, s->sseq);
     switch (ack_payload_parse(m->body, &argument)) {
     case ACK_PAYLOAD_ACK:
-        if (p != NULL) advisory_ack(jc, p);
+        advisory_ack(jc, s->sseq);
         ack_gather(jc, s->sseq, m, true);
         return;
     case ACK_PAYLOAD_NEXT:
@@ -273,7 +290,7 @@ static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const 
         if (m->reply.bytes != 0) pull_request(jc, m->account, m->reply, argument);
         return;
     case ACK_PAYLOAD_NAK:
-        if (p != NULL) advisory_nak(jc, p);
+        advisory_nak(jc, s->sseq);
         ack_one(jc, (struct command_ack){.kind = ACK_NAK, .delay_ns = nak_delay(argument)}, s->sseq,
                 m);
         return;

@@ -32,7 +32,7 @@ static void expiry_done(struct proposal *p, const void *result)
     struct engine *e = x->engine;
     if (e->started && x->epoch == e->epoch) {
         e->expiring = false;
-        if (r->count == 0) {
+        if (r->count == 0 && r->rest.from == 0) {
             e->expiry_at_ns = env_mono(e->o.env).ns + EXPIRY_RETRY_NS;
             env_timer_start(&e->expiry, EXPIRY_RETRY_NS);
         } else {
@@ -72,7 +72,7 @@ void clockwork_timer(struct env_timer *t)
         return;
     }
     struct expiry *x = check_alloc(sizeof *x);
-    struct command_expire c = {.stream = stream, .max = EXPIRY_MESSAGES};
+    struct command_expire c = state_expiry_command(e->o.state, stream, EXPIRY_MESSAGES);
     x->proposal.done = expiry_done;
     x->engine = e;
     x->epoch = e->epoch;

@@ -51,7 +51,7 @@ uint64_t deliver_room(const struct js_consumer *jc)
     const struct consumer *c = jc->consumer;
     if (c->config.ack_policy == ACK_POLICY_NONE || c->config.max_ack_pending <= 0)
         return UINT64_MAX;
-    uint64_t taken = c->pending_count + jc->leader.fresh_in_flight;
+    uint64_t taken = c->pending.count + jc->leader.fresh_in_flight;
     uint64_t max = (uint64_t)c->config.max_ack_pending;
     return taken >= max ? 0 : max - taken;
 }
@@ -150,7 +150,8 @@ deliver_pick_again(struct js_consumer *jc, struct deliver_slot *slot, struct del
          jc->leader.again_at++) {
         stream_seq seq = jc->leader.again[jc->leader.again_at];
         struct store_msg m;
-        if (consumer_find(c, seq) == NULL) continue;
+        /* Apply skips a message that was acked, so this check isn't worth a read. */
+        if (pending_resident(&c->pending, seq) && !pending_find(&c->pending, seq, NULL)) continue;
         if (slot->bytes_max != INT64_MAX) {
             int rc = deliver_read(jc, seq, &m);
             if (rc == E_BUSY) {
@@ -350,10 +351,11 @@ static bool deliver_step(struct js_consumer *jc)
 
 static void deliver_turn_leader(struct js_consumer *jc)
 {
-    if (jc->leader.scan && jc->leader.again_flights == 0) redeliver_scan(jc);
+    redeliver_scan(jc);
     if (jc->leader.refused || (jc->leader.late && jc->leader.flight_count != 0)) return;
     while (jc->leader.flight_count < JS_DELIVER_FLIGHTS && deliver_step(jc)) {
     }
+    redeliver_picked(jc);
     deliver_skip(jc);
 }
 
@@ -490,6 +492,7 @@ void deliver_reset(struct js_consumer *jc)
     jc->leader.refused = jc->leader.late = false;
     jc->leader.position = 0;
     jc->leader.again_count = jc->leader.again_at = 0;
+    jc->leader.pass.active = jc->leader.pass.overflowed = false;
     deliver_ahead_reset(jc);
     pull_queue_clear(jc);
 }

@@ -127,8 +127,8 @@ static int deliver_item(struct js_consumer *jc, const struct state_item *it, str
 {
     struct consumer *c = jc->consumer;
     if (jc->client.held != NULL && consumer_tracks(c)) {
-        const struct consumer_pending *p = consumer_find(c, it->sseq);
-        if (p == NULL || p->cseq != it->cseq) return E_NOTFOUND;
+        struct consumer_pending p;
+        if (!pending_find(&c->pending, it->sseq, &p) || p.cseq != it->cseq) return E_NOTFOUND;
     }
     return deliver_read(jc, it->sseq, m);
 }

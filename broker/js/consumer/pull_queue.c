@@ -169,7 +169,7 @@ static uint64_t waiting_left(const struct js_consumer *jc)
 static uint64_t waiting_outstanding(const struct js_consumer *jc)
 {
     if (jc->consumer->config.ack_policy == ACK_POLICY_NONE) return 0;
-    return jc->consumer->pending_count + jc->leader.fresh_in_flight;
+    return jc->consumer->pending.count + jc->leader.fresh_in_flight;
 }
 
 static bool waiting_by_acks(const struct pull_waiting *w)
@@ -346,7 +346,7 @@ static bool waiting_for_acks(const struct js_consumer *jc)
     const struct consumer *c = jc->consumer;
     if (c->config.ack_policy == ACK_POLICY_NONE || c->config.max_ack_pending <= 0) return false;
     return c->num_pending > jc->leader.fresh_in_flight &&
-           c->pending_count + jc->leader.fresh_in_flight >= (uint64_t)c->config.max_ack_pending;
+           c->pending.count + jc->leader.fresh_in_flight >= (uint64_t)c->config.max_ack_pending;
 }
 
 /* no_wait with expires waits for its first messages, then ends like no_wait. */

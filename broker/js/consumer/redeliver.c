@@ -1,10 +1,14 @@
 /* redeliver.c - what is due again: ack wait, backoff, NAKs, and the end of max_deliver (8.7).
  * Leader only.
  *
- * No timer per message: pending is looked through when the earliest deadline comes; what is due
- * becomes the list that deliver.c serves before new messages, and the earliest of the rest arms the
- * timer. A NAK, or more time for one message, changes its place alone: a look at 100,000
- * outstanding ones takes a millisecond. Acks that were on their way to the last leader get a moment
+ * No timer per message: a pass over the pending messages starts when the earliest deadline comes.
+ * The due ones become the list that deliver.c serves before new messages, and the earliest of the
+ * rest arms the timer. A pass works in pieces, one per loop iteration. It notes each page's
+ * earliest deadlines, so that later passes skip the page, and don't read it if it was evicted. The
+ * list is bounded too: when it overflowed and is used up, the next pass fills it again.
+ *
+ * A NAK, or more time for one message, needs no pass.
+ * Acks that were on their way to the last leader get a moment
  * to reach the new one; no more: leaders that change often must not hold back what waits for its
  * next delivery. So does what that leader decided last, or what was refused comes twice. */
 #include <stdlib.h>
@@ -13,14 +17,35 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/redeliver.h"
-#include "store/state/pending.h"
 
 /* A consumer without acks counts a message as sent when the sending node stays silent this long. */
 #define UNCONFIRMED_NS (30 * (int64_t)NS_PER_S)
 #define TAKEOVER_NS (2 * NS_PER_S)
 #define TAKEOVER_NAK_NS (100 * NS_PER_MS) /* the last leader may have heard it, too */
-#define REDELIVER_SCAN_NS                                                                          \
-    50 /* looking at one pending message, generously: a scan never takes over 1/20 of time */
+#define PAUSE_NS_PER_WORK 1000 /* Between passes, so that they take at most 1/20 of the time. */
+#define PIECE_WORK 16384       /* Pages and messages that one piece of a pass checks. */
+#define AGAIN_MAX 16384        /* The length of the list. */
+#define NOTES_DRIFT_NS ((int64_t)NS_PER_S)
+#define FETCH_PAGES 64 /* Read together. */
+#define FETCH_WAIT_NS NS_PER_MS
+#define FETCH_WAITS_MAX                                                                            \
+    200 /* After so many the loop reads the page, and so reports a failed read. */
+
+struct giving_up {
+    struct proposal proposal;
+    struct js_consumer *consumer;
+};
+
+/* Messages that have been delivered often enough. */
+struct exhausted {
+    stream_seq seqs[JS_DELIVER_WINDOW];
+    size_t count;
+};
+
+static void lower(uint64_t *ns, uint64_t to_ns)
+{
+    if (to_ns < *ns) *ns = to_ns;
+}
 
 static int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p)
 {
@@ -59,66 +84,210 @@ static void redeliver_push(struct js_consumer *jc, stream_seq seq)
     jc->leader.again[jc->leader.again_count++] = seq;
 }
 
-/* Delivered often enough, and nobody acked: it leaves pending and stays in the stream. Proposed by
- * who counts it out; a second one finds nothing pending and does nothing. */
-static void redeliver_exhaust(struct js_consumer *jc, const stream_seq *seqs, size_t count)
+static void giving_up_done(struct proposal *p, const void *result)
+{
+    struct giving_up *g = CONTAINER_OF(p, struct giving_up, proposal);
+    struct js_consumer *jc = g->consumer;
+    struct engine *e = jc->engine;
+    (void)result;
+    jc->leader.pass.giving_up--;
+    if (e->started && jc->consumer != NULL) engine_consumer_dirty(jc);
+    engine_consumer_release(jc);
+    engine_drop(e);
+    free(g);
+}
+
+/* Proposes that the messages leave pending. They stay in the stream. A second proposal for the same
+ * message does nothing. */
+static void redeliver_exhaust(struct js_consumer *jc, struct exhausted *x)
 {
     struct engine *e = jc->engine;
+    if (x->count == 0) return;
     bool acks = jc->consumer->config.ack_policy != ACK_POLICY_NONE;
     struct command_ack c = {.stream = jc->consumer->stream->id,
                             .consumer = jc->consumer->id,
                             .kind = acks ? ACK_EXHAUSTED : ACK_ACK,
-                            .seq_count = (uint32_t)count};
-    entry_put_ack(propose_open(e->o.group, 64 + 10 * count), &c, seqs);
-    propose_close(e->o.group, NULL);
+                            .seq_count = (uint32_t)x->count};
+    struct giving_up *g = check_alloc(sizeof *g);
+    g->proposal.done = giving_up_done;
+    g->consumer = engine_consumer_ref(jc);
+    jc->leader.pass.giving_up++;
+    engine_hold(e);
+    entry_put_ack(propose_open(e->o.group, 64 + 10 * x->count), &c, x->seqs);
+    propose_close(e->o.group, &g->proposal);
+    x->count = 0;
 }
 
-static void redeliver_arm(struct js_consumer *jc, uint64_t earliest)
+/* Makes sure that a pass starts at that time or earlier. */
+static void redeliver_until(struct js_consumer *jc, uint64_t due)
+{
+    struct js_pass *pass = &jc->leader.pass;
+    if (due > pass->latest_ns) pass->latest_ns = due;
+    if (pass->active) {
+        lower(&pass->earliest_ns, due);
+    } else if (!wheel_pending(&jc->leader.redeliver) || due < jc->leader.redeliver.due_ns) {
+        wheel_start(jc->engine->wheel, &jc->leader.redeliver, (struct mono){due});
+    }
+}
+
+static bool list_full(const struct js_consumer *jc)
+{
+    return jc->leader.again_count >= AGAIN_MAX;
+}
+
+static bool page_needed(const struct js_consumer *jc, const struct pending_note *note, uint64_t now)
+{
+    return note->over_ns <= now || (note->again_ns <= now && !list_full(jc));
+}
+
+/* Lists or gives up the page's due messages, and writes its note. */
+static void page_check(struct js_consumer *jc,
+                       const struct pending_range *page,
+                       uint64_t now,
+                       struct exhausted *x)
+{
+    struct consumer *c = jc->consumer;
+    struct js_pass *pass = &jc->leader.pass;
+    struct consumer_pending p = {.sseq = page->first - 1};
+    *page->note = (struct pending_note){UINT64_MAX, UINT64_MAX};
+    for (; pending_between(&c->pending, p.sseq, page->last, &p); pass->work++) {
+        uint64_t due = redeliver_due(jc, &p);
+        bool over = redeliver_over(&c->config, &p);
+        lower(over ? &page->note->over_ns : &page->note->again_ns, due);
+        if (due > pass->latest_ns) pass->latest_ns = due;
+        if (p.sseq <= pass->after) continue; /* The page was merged or refilled during the pass. */
+        if (due > now) {
+            lower(&pass->earliest_ns, due);
+        } else if (over) {
+            x->seqs[x->count++] = p.sseq;
+            if (x->count == ARRAY_COUNT(x->seqs)) redeliver_exhaust(jc, x);
+            lower(&pass->earliest_ns, now + NS_PER_S);
+        } else if (list_full(jc)) {
+            pass->overflowed = true;
+        } else {
+            redeliver_push(jc, p.sseq);
+        }
+    }
+}
+
+/* The page has nothing to give up, and either nothing due or nothing that the list can take. */
+static void page_skip(struct js_pass *pass, const struct pending_note *note, uint64_t now)
+{
+    lower(&pass->earliest_ns, note->over_ns);
+    if (note->again_ns > now) {
+        lower(&pass->earliest_ns, note->again_ns);
+    } else {
+        pass->overflowed = true;
+    }
+}
+
+/* Returns true if the page is in memory. Otherwise it starts to read this page and the next. */
+static bool page_fetched(struct js_consumer *jc, struct pending_range page, uint64_t now)
+{
+    struct pending *set = &jc->consumer->pending;
+    if (pending_fetch(set, page.first) || jc->leader.pass.waits++ >= FETCH_WAITS_MAX) return true;
+    for (unsigned i = 1; i < FETCH_PAGES && pending_range_after(set, page.last, &page); i++) {
+        if (page_needed(jc, page.note, now)) (void)pending_fetch(set, page.first);
+    }
+    return false;
+}
+
+/* Returns true if one piece can check all messages. */
+static bool few_pending(const struct consumer *c)
+{
+    return c->pending.count <= PIECE_WORK && c->pending.evicted == 0;
+}
+
+/* A note is off by as much as entry time has moved against the monotonic clock since. */
+static void notes_check(struct js_consumer *jc)
 {
     struct engine *e = jc->engine;
-    if (earliest == UINT64_MAX) {
-        wheel_stop(e->wheel, &jc->leader.redeliver);
+    int64_t offset_ns = engine_now(e) - state_skipped(e->o.state) - (int64_t)env_mono(e->o.env).ns;
+    if (llabs(offset_ns - jc->leader.notes_offset_ns) < NOTES_DRIFT_NS &&
+        !few_pending(jc->consumer))
         return;
+    jc->leader.notes_offset_ns = offset_ns;
+    pending_forget_notes(&jc->consumer->pending);
+}
+
+static void pass_begin(struct js_consumer *jc)
+{
+    struct js_pass *pass = &jc->leader.pass;
+    notes_check(jc);
+    jc->leader.scan = false;
+    jc->leader.again_count = jc->leader.again_at = 0;
+    wheel_stop(jc->engine->wheel, &jc->leader.redeliver);
+    /* With acks by flow control, a client that lost a message resets the consumer. */
+    *pass = (struct js_pass){.active = jc->consumer->config.ack_policy != ACK_POLICY_FLOW,
+                             .giving_up = pass->giving_up,
+                             .earliest_ns = UINT64_MAX,
+                             .latest_ns = pass->latest_ns};
+}
+
+static void pass_end(struct js_consumer *jc, uint64_t now)
+{
+    struct js_pass *pass = &jc->leader.pass;
+    uint64_t soonest = now + pass->work * PAUSE_NS_PER_WORK;
+    pass->active = false;
+    wheel_stop(jc->engine->wheel, &jc->leader.redeliver);
+    if (pass->earliest_ns != UINT64_MAX)
+        redeliver_until(jc, pass->earliest_ns < soonest ? soonest : pass->earliest_ns);
+}
+
+static void pass_piece(struct js_consumer *jc)
+{
+    struct js_pass *pass = &jc->leader.pass;
+    uint64_t now = env_mono(jc->engine->o.env).ns;
+    uint64_t work_end = pass->work + PIECE_WORK;
+    struct exhausted x;
+    struct pending_range page;
+    bool more;
+    x.count = 0;
+    while ((more = pending_range_after(&jc->consumer->pending, pass->after, &page)) &&
+           pass->work < work_end) {
+        if (!page_needed(jc, page.note, now)) {
+            page_skip(pass, page.note, now);
+        } else if (page_fetched(jc, page, now)) {
+            page_check(jc, &page, now, &x);
+        } else {
+            break;
+        }
+        pass->after = page.last;
+        pass->waits = 0;
+        pass->work++;
     }
-    uint64_t soonest = env_mono(e->o.env).ns + jc->consumer->pending_count * REDELIVER_SCAN_NS * 20;
-    wheel_start(e->wheel, &jc->leader.redeliver,
-                (struct mono){earliest < soonest ? soonest : earliest});
+    redeliver_exhaust(jc, &x);
+    if (!more) {
+        pass_end(jc, now);
+    } else if (pass->work < work_end) {
+        wheel_start_in(jc->engine->wheel, &jc->leader.redeliver, FETCH_WAIT_NS);
+    } else {
+        engine_consumer_later(jc);
+    }
+}
+
+static bool pass_wanted(const struct js_consumer *jc)
+{
+    if (jc->leader.pass.active || jc->leader.again_flights != 0) return false;
+    return jc->leader.scan || (jc->leader.pass.overflowed && !deliver_again(jc));
+}
+
+void redeliver_picked(struct js_consumer *jc)
+{
+    if (pass_wanted(jc)) engine_consumer_later(jc);
 }
 
 void redeliver_scan(struct js_consumer *jc)
 {
-    struct consumer *c = jc->consumer;
-    uint64_t now = env_mono(jc->engine->o.env).ns, earliest = UINT64_MAX;
-    stream_seq exhausted[JS_DELIVER_WINDOW];
-    size_t exhausted_count = 0;
-    jc->leader.scan = false;
-    jc->leader.again_count = jc->leader.again_at = 0;
-    /* Acked by flow control: whoever lost something resets the consumer. */
-    if (c->config.ack_policy == ACK_POLICY_FLOW) return;
-    PENDING_FOREACH (p, c) {
-        uint64_t due = redeliver_due(jc, p);
-        if (due > now) {
-            if (due < earliest) earliest = due;
-        } else if (redeliver_over(&c->config, p)) {
-            if (exhausted_count == ARRAY_COUNT(exhausted)) {
-                redeliver_exhaust(jc, exhausted, exhausted_count);
-                exhausted_count = 0;
-            }
-            exhausted[exhausted_count++] = p->sseq;
-            if (now + NS_PER_S < earliest) earliest = now + NS_PER_S;
-        } else {
-            redeliver_push(jc, p->sseq);
-        }
+    struct js_pass *pass = &jc->leader.pass;
+    if (pass->active) {
+        /* Other clients' commands must not queue in the log after millions that give up. */
+        if (pass->giving_up == 0 && !wheel_pending(&jc->leader.redeliver)) pass_piece(jc);
+        return;
     }
-    if (exhausted_count != 0) redeliver_exhaust(jc, exhausted, exhausted_count);
-    redeliver_arm(jc, earliest);
-}
-
-/* The timer may stand for a later deadline. */
-static void redeliver_until(struct js_consumer *jc, uint64_t due)
-{
-    if (!wheel_pending(&jc->leader.redeliver) || due < jc->leader.redeliver.due_ns)
-        wheel_start(jc->engine->wheel, &jc->leader.redeliver, (struct mono){due});
+    if (!pass_wanted(jc)) return;
+    pass_begin(jc);
+    if (pass->active) pass_piece(jc);
 }
 
 /* Those that were picked leave the list when they are the half of it. */
@@ -149,17 +318,19 @@ static size_t redeliver_place(const struct js_consumer *jc, stream_seq seq)
 void redeliver_changed(struct js_consumer *jc, stream_seq seq)
 {
     struct consumer *c = jc->consumer;
-    const struct consumer_pending *p = consumer_find(c, seq);
-    if (jc->leader.scan || p == NULL || !engine_decides(jc) ||
-        c->config.ack_policy == ACK_POLICY_FLOW)
-        return;
+    struct js_pass *pass = &jc->leader.pass;
+    struct consumer_pending p;
+    if (jc->leader.scan || !engine_decides(jc) || c->config.ack_policy == ACK_POLICY_FLOW) return;
+    if ((pass->active && seq > pass->after) || !pending_find(&c->pending, seq, &p)) return;
     redeliver_trim(jc);
     size_t at = redeliver_place(jc, seq);
     bool listed = at < jc->leader.again_count && jc->leader.again[at] == seq;
-    uint64_t due = redeliver_due(jc, p);
+    uint64_t due = redeliver_due(jc, &p);
     bool now = due <= env_mono(jc->engine->o.env).ns;
     /* What is in flight may be this one. */
-    if (listed || (now && (jc->leader.again_flights != 0 || redeliver_over(&c->config, p)))) {
+    bool unlistable =
+        jc->leader.again_flights != 0 || list_full(jc) || redeliver_over(&c->config, &p);
+    if (listed || (now && unlistable)) {
         jc->leader.scan = true;
     } else if (now) {
         redeliver_push(jc, seq);
@@ -178,7 +349,7 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
     struct engine *e = jc->engine;
     const struct consumer_config *c = &jc->consumer->config;
     if (c->ack_policy == ACK_POLICY_FLOW) return;
-    if (jc->consumer->pending_count == 0) return;
+    if (jc->consumer->pending.count == 0) return;
     int64_t least = c->ack_policy == ACK_POLICY_NONE ? UNCONFIRMED_NS : c->ack_wait_ns;
     for (size_t i = 0; c->backoff_count != 0 && i < count; i++) {
         struct consumer_pending p = {.deliveries = items[i].deliveries, .delay_ns = -1};
@@ -191,7 +362,12 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
 uint64_t redeliver_awaited_since(const struct js_consumer *jc, uint64_t since_ns)
 {
     const struct consumer *c = jc->consumer;
-    PENDING_FOREACH (p, c) {
+    const struct js_pass *pass = &jc->leader.pass;
+    if (!few_pending(c)) {
+        if (jc->leader.scan || pass->active) return env_mono(jc->engine->o.env).ns;
+        return pass->latest_ns > since_ns ? pass->latest_ns : 0;
+    }
+    PENDING_FOREACH (p, &c->pending) {
         uint64_t due = redeliver_due(jc, p);
         if (due > since_ns) return due;
     }
@@ -201,12 +377,14 @@ uint64_t redeliver_awaited_since(const struct js_consumer *jc, uint64_t since_ns
 void redeliver_timer(struct wheel_entry *w)
 {
     struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.redeliver);
-    jc->leader.scan = true;
+    if (!jc->leader.pass.active) jc->leader.scan = true;
     engine_consumer_dirty(jc);
 }
 
 void redeliver_reset(struct js_consumer *jc)
 {
+    pending_forget_notes(&jc->consumer->pending);
+    jc->leader.pass.active = false;
     jc->leader.scan = true;
     engine_consumer_dirty(jc);
 }

@@ -169,7 +169,7 @@ static void schedule_fired(struct proposal *p, const void *result)
     struct engine *e = js->engine;
     if (e->started && js->stream != NULL && f->epoch == e->epoch) {
         js->firing = false;
-        if (r->count == 0)
+        if (r->count == 0 && r->rest.from == 0)
             schedule_after(js, SCHEDULE_RETRY_NS);
         else
             schedule_arm(js);

@@ -203,14 +203,14 @@ static int64_t later(int64_t a, int64_t b)
 
 static bool at_ack_limit(const struct consumer *c)
 {
-    return c->config.max_ack_pending > 0 && c->pending_count >= (uint64_t)c->config.max_ack_pending;
+    return c->config.max_ack_pending > 0 && c->pending.count >= (uint64_t)c->config.max_ack_pending;
 }
 
 /* A busy consumer is at its limit all the time. Redeliveries are no progress. */
 static bool is_blocked(const struct consumer *c, const struct checks_moment *at)
 {
     int64_t progress_ns = later(c->ack_floor.last_ns, c->created_ns);
-    if (c->redelivered == 0) progress_ns = later(progress_ns, c->delivered.last_ns);
+    if (c->pending.redelivered == 0) progress_ns = later(progress_ns, c->delivered.last_ns);
     return at->now_ns - progress_ns > BLOCKED_NS;
 }
 
@@ -236,6 +236,6 @@ checks_consumer(struct findings *f, const struct consumer *c, const struct check
                  "%.*s of stream %.*s (account %.*s): %" PRIu64 " unacknowledged, %" PRIu64
                  " waiting.",
                  SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
-                 (uint64_t)c->pending_count, c->num_pending);
+                 (uint64_t)c->pending.count, c->num_pending);
     return full ? CHECKS_BLOCKED : CHECKS_UNATTENDED;
 }

@@ -72,7 +72,7 @@ static void rank_consumer(struct statusz *z, const struct survey_item *item)
 {
     const struct consumer *c = item->consumer;
     const struct listed listed = {
-        .id = c->id, .state = item->state, .backlog = c->num_pending, .size = c->pending_count};
+        .id = c->id, .state = item->state, .backlog = c->num_pending, .size = c->pending.count};
     if (z->stream_matches || matches(z, c->name)) offer(&z->consumers, &listed);
     if (listed.state == CHECKS_PAUSED) return;
     if (listed.state > z->stream.state) z->stream.state = listed.state;
@@ -215,7 +215,7 @@ static void write_consumer(struct state *state, const struct listed *listed, str
     json_out_text(j, "name", c->name);
     json_out_text(j, "description", c->config.description);
     write_state(listed, j);
-    json_out_u64(j, "ack_pending", c->pending_count);
+    json_out_u64(j, "ack_pending", c->pending.count);
     json_out_i64(j, "max_ack_pending", c->config.max_ack_pending);
     if (c->ack_floor.last_ns != 0) json_out_time(j, "last_ack", c->ack_floor.last_ns);
     json_out_object_end(j);

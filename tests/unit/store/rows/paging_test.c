@@ -1,147 +1,12 @@
-/* paging_test.c - message ids, TTLs and pending acks beyond the memory budget.
- *
- * Two replicas apply the same entries. `w` has memory for everything. `small` has a tiny budget,
- * waits for its readers as a node does, and flushes and crashes in between. */
-#include "tests/unit/store/state/world.h"
+/* paging_test.c - message ids, TTLs and schedules beyond the memory budget. */
+#include "tests/unit/store/rows/replica_pair.h"
 
 #include <stdio.h>
 
-#include "store/pages.h"
-#include "store/state/level.h"
-#include "store/state/rows.h"
-#include "tests/lib/step_env.h"
-
-#define SECOND ((int64_t)NS_PER_S)
 #define N ((uint64_t)2000)
 #define ID_STREAM "{\"name\":\"S\",\"duplicate_window\":100000000000}"
 #define TTL_STREAM                                                                                 \
     "{\"name\":\"S\",\"subjects\":[\"k.*\"],\"allow_msg_ttl\":true,\"max_msgs_per_subject\":1}"
-
-static struct state_world small;
-static uint64_t random_state, waits, memory_peak;
-
-static uint64_t random_below(uint64_t limit)
-{
-    random_state = random_state * 6364136223846793005U + 1442695040888963407U;
-    return (random_state >> 33) % limit;
-}
-
-static void set_level(uint32_t level)
-{
-    struct writer out;
-    writer_init(&out, 0);
-    entry_put_level(&out, &(struct command_level){level});
-    state_world_apply(&w, &out);
-}
-
-static void open_both(uint64_t budget, uint32_t level)
-{
-    state_world_open(&w);
-    state_world_open(&small);
-    w.budget = GIB(1);
-    small.budget = budget;
-    state_world_crash(&w);
-    state_world_crash(&small);
-    set_level(level);
-    waits = memory_peak = 0;
-}
-
-static void close_both(void)
-{
-    state_world_close(&w);
-    state_world_close(&small);
-}
-
-static struct stream *small_stream(void)
-{
-    return state_stream(small.state, TEXT("A"), TEXT("S"));
-}
-
-static uint64_t small_memory(void)
-{
-    const struct pages *pages = row_cache_pages(small.store);
-    return pages->bytes + pages->charged;
-}
-
-/* Lets the small replica apply the entries that it lacks, and compares the outcomes. */
-static void follow(void)
-{
-    state_wait_for_disk(small.state, true);
-    for (log_index i = small.last + 1; i <= w.last; i++) {
-        small.entries[++small.last] = slice_ref(w.entries[i]);
-        while (!state_apply_some(small.state, (struct store_at){i, 1}, w.entries[i], UINT64_MAX)) {
-            for (log_index later = i + 1; later <= w.last; later++) {
-                if (!state_read_ahead(small.state, w.entries[later])) break;
-            }
-            assert_true(store_reading(small.store));
-            while (store_reading(small.store)) {
-                assert_true(step_env_run(small.env));
-            }
-            waits++;
-        }
-        store_applied(small.store, state_at(small.state), w.entries[i].bytes);
-    }
-    assert_int_equal(state_digest(small.state), state_digest(w.state));
-    if (small_memory() > memory_peak) memory_peak = small_memory();
-}
-
-static void follow_and_flush(void)
-{
-    follow();
-    state_world_flush(&small);
-}
-
-/* Starts flushes, runs some of their steps, and crashes, at random. */
-static void follow_with_faults(void)
-{
-    follow();
-    if (random_below(4) == 0) {
-        int rc = state_flush(small.state, NULL, NULL);
-        (void)rc; /* One may be running. */
-    }
-    for (uint64_t steps = random_below(4); steps > 0; steps--) {
-        step_env_run(small.env);
-    }
-    if (random_below(40) != 0) return;
-    mem_kv_fuse(small.kv, random_below(4));
-    step_env_run_all(small.env);
-    state_world_crash(&small);
-}
-
-static bool count_row(void *ctx, struct text key, struct text value)
-{
-    (void)key;
-    (void)value;
-    ++*(uint64_t *)ctx;
-    return true;
-}
-
-static uint64_t small_rows(char letter)
-{
-    struct row_key from = row_key_of(letter);
-    struct row_key until = row_key_of((char)(letter + 1));
-    struct row_query range = {row_key_text(&from), row_key_text(&until)};
-    uint64_t count = 0;
-    assert_int_equal(row_cache_scan(small.store, range, count_row, &count), 0);
-    return count;
-}
-
-static void delete_stream(const struct stream *s)
-{
-    struct writer out;
-    writer_init(&out, 0);
-    entry_put_stream_delete(&out, &(struct command_stream_delete){s->id});
-    state_world_apply(&w, &out);
-}
-
-/* Proposes expiries as the leader does. */
-static void expire_due(struct stream *s)
-{
-    uint32_t id;
-    while (state_expiry_due(w.state, &id) <= w.now_ns) {
-        state_world_expire(&w, s, 4096);
-    }
-}
 
 /* ---- message ids ---- */
 
@@ -376,6 +241,87 @@ static void messages_expire_alike_whatever_is_in_memory(void **state)
     }
 }
 
+/* Returns the most work of one expiry, after `count` messages were purged. */
+static uint64_t expiry_work_after_purge(uint64_t count)
+{
+    open_both(KIB(256), LEVEL_PAGED);
+    struct stream *s = stream("{\"name\":\"S\",\"allow_msg_ttl\":true}");
+    struct command_publish c = {
+        .stream = s->id, .subject = TEXT("S"), .flags = PUBLISH_TTL, .ttl_ns = SECOND};
+    struct writer out;
+    writer_init(&out, 0);
+    for (uint64_t i = 0; i < count; i++) {
+        entry_put_publish(&out, &c);
+    }
+    state_world_apply(&w, &out);
+    (void)state_world_purge(&w, s, (struct command_purge){0});
+    (void)state_world_publish(&w, s, c);
+    state_world_flush(&w);
+    state_world_crash(&w);
+    follow_and_flush();
+    s = state_stream(w.state, TEXT("A"), TEXT("S"));
+    w.now_ns += 10 * SECOND;
+    uint64_t most = 0;
+    do {
+        uint64_t work = state_work(small.state);
+        (void)state_world_expire(&w, s, 0);
+        follow();
+        if (state_work(small.state) - work > most) most = state_work(small.state) - work;
+    } while (w.result.rest.from != 0);
+    state_world_flush(&small);
+    assert_int_equal(stream_counts(small_stream()).msgs, 0);
+    assert_int_equal(small_rows('x'), 0);
+    close_both();
+    return most;
+}
+
+static void the_ttls_of_purged_messages_are_removed_in_pieces(void **state)
+{
+    (void)state;
+    uint64_t work = expiry_work_after_purge(8000);
+    assert_in_range(expiry_work_after_purge(40000), work, 2 * work);
+}
+
+/* ---- schedules ---- */
+
+static void schedules_are_charged_and_the_purged_ones_leave_in_pieces(void **state)
+{
+    (void)state;
+    struct schedule_item items[100];
+    struct writer out;
+    open_both(KIB(256), LEVEL_PAGED);
+    struct stream *s =
+        stream("{\"name\":\"S\",\"subjects\":[\"k.*\"],\"allow_msg_schedules\":true}");
+    writer_init(&out, 0);
+    for (uint64_t i = 0; i < N; i++) {
+        entry_put_publish(&out, &(struct command_publish){.stream = s->id,
+                                                          .subject = TEXT("k.a"),
+                                                          .flags = PUBLISH_SCHEDULE,
+                                                          .due_ns = 1 + (int64_t)(i * 7 % N)});
+    }
+    state_world_apply(&w, &out);
+    (void)state_world_purge(&w, s, (struct command_purge){0});
+    follow_and_flush();
+    state_world_crash(&small);
+    assert_true(row_cache_pages(small.store)->charged >= N * sizeof(struct expiry_entry));
+    for (uint64_t left = N; left > 0; left -= ARRAY_COUNT(items)) {
+        assert_int_equal(small_stream()->apply->schedules.count, left);
+        assert_int_equal(state_schedules(s, w.now_ns, items, ARRAY_COUNT(items)),
+                         ARRAY_COUNT(items));
+        for (size_t i = 0; i < ARRAY_COUNT(items); i++) {
+            assert_int_equal(items[i].due_ns, 1 + N - left + i);
+        }
+        writer_init(&out, 0);
+        entry_put_fire(&out, s->id, items, ARRAY_COUNT(items));
+        state_world_apply(&w, &out);
+        assert_int_equal(w.result.rest.from, 1);
+        follow();
+    }
+    state_world_flush(&small);
+    assert_int_equal(small_rows('t'), 0);
+    close_both();
+}
+
 /* ---- reading ahead ---- */
 
 static void cold_keys_of_many_entries_are_read_together(void **state)
@@ -406,6 +352,8 @@ int main(void)
         cmocka_unit_test(ten_times_the_ttls_take_no_more_memory),
         cmocka_unit_test(overwritten_keys_leave_no_more_ttl_rows_over_time),
         cmocka_unit_test(messages_expire_alike_whatever_is_in_memory),
+        cmocka_unit_test(the_ttls_of_purged_messages_are_removed_in_pieces),
+        cmocka_unit_test(schedules_are_charged_and_the_purged_ones_leave_in_pieces),
         cmocka_unit_test(cold_keys_of_many_entries_are_read_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -253,7 +253,7 @@ static void expired_messages_leave_consumers(void **state)
     assert_int_equal(c->num_pending, 3);
     assert_int_equal(state_world_expire(&w, s, 100), 6);
     assert_int_equal(c->num_pending, 1);
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
 }
 
 /* A disk that can't be read for a moment: the store stays what it is. */

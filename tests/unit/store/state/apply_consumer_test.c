@@ -85,11 +85,11 @@ static void deliveries_move_the_numbers_and_name_their_node(void **state)
     assert_int_equal(w.items[2].pending, 2);
     assert_int_equal(w.items[2].cseq, 3);
     assert_int_equal(c->num_pending, 2);
-    assert_int_equal(c->pending_count, 3);
+    assert_int_equal(c->pending.count, 3);
     assert_int_equal(state_world_redeliver(&w, c, 2), JS_OK);
     assert_int_equal(w.items[0].deliveries, 2);
     assert_int_equal(w.items[0].cseq, 4);
-    assert_int_equal(c->redelivered, 1);
+    assert_int_equal(c->pending.redelivered, 1);
     assert_int_equal(c->num_pending, 2);
     assert_int_equal(state_world_redeliver(&w, c, 2), JS_OK);
     assert_int_equal(w.items[0].deliveries, 3);
@@ -145,7 +145,7 @@ static void a_guessed_delivery_counts_only_if_it_is_what_comes_next(void **state
         if (right != t->right) fail_msg("row %d: %d", (int)(t - ahead_cases), w.result.error);
         assert_int_equal(w.item_count, right ? t->count : 0);
         assert_int_equal(c->num_pending, waits - (right ? t->count : 0));
-        assert_int_equal(c->pending_count, right ? t->count : 0);
+        assert_int_equal(c->pending.count, right ? t->count : 0);
         struct writer gone;
         writer_init(&gone, 0);
         struct command_consumer_delete d = {.stream = s->id, .consumer = c->id};
@@ -198,7 +198,7 @@ static void a_delivery_from_another_position_is_refused_whole(void **state)
         if (w.result.error != rows[i].error) fail_msg("row %zu: %d", i, w.result.error);
     }
     assert_int_equal(c->delivered.sseq, 5);
-    assert_int_equal(c->pending_count, 4);
+    assert_int_equal(c->pending.count, 4);
 }
 
 static void a_message_that_went_meanwhile_is_not_delivered(void **state)
@@ -214,7 +214,7 @@ static void a_message_that_went_meanwhile_is_not_delivered(void **state)
     assert_int_equal(c->delivered.sseq, 5);
     assert_int_equal(c->delivered.cseq, 4);
     state_world_delete(&w, s, 3); /* pending: leaves */
-    assert_int_equal(c->pending_count, 3);
+    assert_int_equal(c->pending.count, 3);
 }
 
 static void level(uint32_t to)
@@ -278,7 +278,7 @@ static void what_comes_next_is_delivered_in_the_place_of_what_is_gone(void **sta
         for (size_t n = 0; n < t->given; n++)
             assert_int_equal(w.items[n].sseq, t->got[n]);
         assert_int_equal(c->delivered.sseq, t->stands);
-        assert_int_equal(c->pending_count, t->given);
+        assert_int_equal(c->pending.count, t->given);
         assert_int_equal(c->num_pending, waits - t->given);
     }
 }
@@ -291,17 +291,17 @@ static void acks_of_each_kind(void **state)
     state_world_deliver(&w, c, 1, 6);
     w.now_ns += 5;
     assert_int_equal(state_world_ack(&w, c, ACK_NAK, 1), 1);
-    assert_int_equal(consumer_find(c, 1)->delay_ns, 0);
+    assert_int_equal(pending_of(c, 1).delay_ns, 0);
     assert_int_equal(state_world_ack(&w, c, ACK_PROGRESS, 1), 1);
-    assert_int_equal(consumer_find(c, 1)->delay_ns, -1);
-    assert_int_equal(consumer_find(c, 1)->time_ns, w.now_ns);
+    assert_int_equal(pending_of(c, 1).delay_ns, -1);
+    assert_int_equal(pending_of(c, 1).time_ns, w.now_ns);
     assert_int_equal(state_world_ack(&w, c, ACK_TERM, 2), 1);
     assert_int_equal(w.terminated, 1);
     assert_int_equal(state_world_ack(&w, c, ACK_EXHAUSTED, 3), 1);
     assert_int_equal(state_world_ack(&w, c, ACK_ACK, 3), 0);
     assert_int_equal(state_world_ack(&w, c, ACK_ALL, 5), 3);
     assert_int_equal(c->ack_floor.sseq, 5);
-    assert_int_equal(c->pending_count, 1);
+    assert_int_equal(c->pending.count, 1);
     assert_int_equal(stream_counts(s).msgs, 6);
 }
 
@@ -316,19 +316,19 @@ static void a_delivery_that_nobody_got_does_not_count(void **state)
     assert_int_equal(w.result.error, JS_REQUIRED_API_LEVEL);
     level(LEVEL_UNSENT);
     assert_int_equal(state_world_unsent(&w, c, 1, 1), 1);
-    assert_int_equal(consumer_find(c, 1)->delay_ns, 0);
+    assert_int_equal(pending_of(c, 1).delay_ns, 0);
     state_world_flush(&w);
     state_world_crash(&w);
     c = stream_consumer(state_stream(w.state, TEXT("A"), TEXT("S")), TEXT("c"));
-    assert_int_equal(consumer_find(c, 1)->deliveries, 0);
+    assert_int_equal(pending_of(c, 1).deliveries, 0);
     for (uint32_t i = 1; i <= 2; i++) {
         assert_int_equal(state_world_redeliver(&w, c, 1), JS_OK);
         assert_int_equal(w.items[0].deliveries, i);
-        assert_int_equal(c->redelivered, i - 1);
+        assert_int_equal(c->pending.redelivered, i - 1);
     }
     assert_int_equal(state_world_unsent(&w, c, 3, 1), 0); /* somebody got it since */
     assert_int_equal(state_world_unsent(&w, c, 4, 1), 1);
-    assert_int_equal(c->redelivered, 0);
+    assert_int_equal(c->pending.redelivered, 0);
     assert_int_equal(state_world_ack(&w, c, ACK_ACK, 1), 1);
     assert_int_equal(c->ack_floor.sseq, 1);
 }
@@ -340,7 +340,7 @@ static void with_ack_all_an_ack_settles_all_before(void **state)
     struct consumer *c = consumer(s, "{\"name\":\"c\",\"ack_policy\":\"all\"}");
     state_world_deliver(&w, c, 1, 6);
     assert_int_equal(state_world_ack(&w, c, ACK_ACK, 4), 4);
-    assert_int_equal(c->pending_count, 2);
+    assert_int_equal(c->pending.count, 2);
 }
 
 static void without_acks_nothing_is_pending_and_the_floor_follows(void **state)
@@ -349,7 +349,7 @@ static void without_acks_nothing_is_pending_and_the_floor_follows(void **state)
     struct stream *s = filled(LIMITS, 4);
     struct consumer *c = consumer(s, "{\"name\":\"c\"}");
     state_world_deliver(&w, c, 1, 4);
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
     assert_int_equal(c->ack_floor.sseq, 4);
     assert_int_equal(c->ack_floor.cseq, 4);
 }
@@ -490,7 +490,7 @@ static void new_filters_count_anew(void **state)
     assert_int_equal(c->num_pending, 5);
     consumer(s, "{\"name\":\"c\"," EXPLICIT ",\"filter_subject\":\"s.a\"}");
     assert_int_equal(c->num_pending, 2);
-    assert_int_equal(c->pending_count, 1);
+    assert_int_equal(c->pending.count, 1);
 }
 
 static void a_consumer_can_be_paused_and_keeps_it_over_updates(void **state)
@@ -540,7 +540,7 @@ static void a_reset_forgets_what_was_delivered(void **state)
     assert_int_equal(reset(c, 0), JS_OK);
     assert_int_equal(w.result.seq, 2);
     assert_int_equal(c->num_pending, 4);
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
     assert_int_equal(reset(c, 99), JS_OK); /* drawn back to the end */
     assert_int_equal(w.result.seq, 6);
     assert_int_equal(reset(c, 1), JS_OK);

@@ -262,7 +262,7 @@ static void a_rollup_of_all_reads_nothing(void **state)
     assert_int_equal(state_world_publish(&w, s, all), JS_OK);
     assert_int_equal(stream_counts(s).msgs, 1);
     assert_int_equal(c->num_pending, 1);
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
 }
 
 static void a_rollup_of_the_only_subject_reads_nothing(void **state)

@@ -73,7 +73,7 @@ static void a_backup_brings_everything_back(void **state)
     assert_int_equal(s->config.retention, RETENTION_WORKQUEUE);
     assert_int_equal(s->config.subject_count, 1);
     const struct consumer *c = stream_consumer(s, TEXT("c"));
-    assert_int_equal(c->pending_count, 1);
+    assert_int_equal(c->pending.count, 1);
     assert_int_equal(c->num_pending, 7);
     assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, id, "", writer_all(&b)),
                      JS_STREAM_RESTORE);
@@ -169,8 +169,8 @@ static void a_consumer_that_cant_be_is_refused(void **state)
         writer_free(&out);
     }
     struct consumer_pending pending = {.sseq = 1, .cseq = 1, .deliveries = 1};
-    struct consumer c = {
-        .stream = s, .pending = &pending, .pending_count = 1, .delivered = {.cseq = 1, .sseq = 1}};
+    struct consumer c = {.stream = s, .delivered = {.cseq = 1, .sseq = 1}};
+    pending_add(&c.pending, pending);
     struct writer out;
     writer_init(&out, 0);
     assert_int_equal(
@@ -179,6 +179,7 @@ static void a_consumer_that_cant_be_is_refused(void **state)
     assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, s->id, "", writer_all(&out)),
                      JS_STREAM_RESTORE);
     consumer_config_free(&c.config);
+    pending_close(&c.pending);
     writer_free(&out);
     writer_free(&b);
 }
@@ -383,8 +384,8 @@ static void a_consumer_only_waits_for_what_came_back(void **state)
     assert_int_equal(state_world_restore(&w, RESTORE_FINISH, id, CONFIG, (struct text){0}), JS_OK);
     s = state_stream_by_id(w.state, id);
     c = stream_consumer(s, TEXT("c"));
-    assert_int_equal(c->pending_count, 1);
-    assert_non_null(consumer_find(c, 3));
+    assert_int_equal(c->pending.count, 1);
+    assert_true(pending_find(&c->pending, 3, NULL));
     assert_int_equal(state_world_put(&w, s, "s.a", "x"), 5);
     assert_int_equal(c->num_pending, 1);
     assert_int_equal(state_world_deliver(&w, c, 5, 5), JS_OK);
@@ -469,7 +470,8 @@ static void a_consumer_hears_of_all_that_it_came_back_with(void **state)
     static const char config[] = "{\"name\":\"S\",\"subjects\":[\"s.*\"]}";
     struct store_msg m = {.seq = 1, .time_ns = 1, .subject = TEXT("s.old"), .body = TEXT("x")};
     struct consumer_pending p = {.sseq = 1, .cseq = 1, .first_cseq = 1, .deliveries = 1};
-    struct consumer from = {.pending = &p, .pending_count = 1, .delivered = {.cseq = 1, .sseq = 1}};
+    struct consumer from = {.delivered = {.cseq = 1, .sseq = 1}};
+    pending_add(&from.pending, p);
     struct writer records, commands;
     writer_init(&commands, 0);
     entry_put_level(&commands, &(struct command_level){LEVEL_RESTORE});
@@ -483,6 +485,7 @@ static void a_consumer_hears_of_all_that_it_came_back_with(void **state)
     backup_put_consumer(&records, &from);
     backup_put_end(&records, 1, 1);
     consumer_config_free(&from.config);
+    pending_close(&from.pending);
     assert_int_equal(state_world_restore(&w, RESTORE_BEGIN, 0, config, (struct text){0}), JS_OK);
     struct stream *s = w.result.stream;
     assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, s->id, "", writer_all(&records)),
@@ -495,9 +498,9 @@ static void a_consumer_hears_of_all_that_it_came_back_with(void **state)
         consumer(s, json);
     }
     const struct consumer *c = stream_consumer(s, TEXT("c"));
-    assert_int_equal(c->pending_count, 1);
+    assert_int_equal(c->pending.count, 1);
     assert_int_equal(state_world_delete(&w, s, 1), JS_OK);
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
     writer_free(&records);
 }
 

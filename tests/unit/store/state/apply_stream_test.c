@@ -137,9 +137,8 @@ static void purges_remove_and_count_exactly(void **state)
         assert_int_equal(stream_counts(s).first, p->first);
         if (c->num_pending != p->pending) fail_msg("row %zu: %d pending", row, (int)c->num_pending);
         assert_int_equal(c->delivered.sseq, p->delivered);
-        pending_compact(c);
-        for (size_t i = 0; i < c->pending_count; i++)
-            assert_true(c->pending[i].sseq >= stream_counts(s).first);
+        PENDING_FOREACH (item, &c->pending)
+            assert_true(item->sseq >= stream_counts(s).first);
         struct writer commands;
         writer_init(&commands, 0);
         entry_put_stream_delete(&commands, &(struct command_stream_delete){s->id});

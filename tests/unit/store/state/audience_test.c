@@ -79,9 +79,8 @@ static void check(struct consumer *c)
     assert_int_equal(consumer_recount(c), 0);
     if (c->num_pending != pending)
         fail_msg("%.*s heard of %d", (int)c->name.bytes, c->name.at, (int)pending);
-    pending_compact(c);
-    for (size_t i = 0; i < c->pending_count; i++) {
-        if (!store_has(c->stream->store, c->pending[i].sseq))
+    PENDING_FOREACH (p, &c->pending) {
+        if (!store_has(c->stream->store, p->sseq))
             fail_msg("%.*s waits for what is gone", (int)c->name.bytes, c->name.at);
     }
 }

@@ -118,9 +118,9 @@ static void the_floor_follows_the_lowest_pending_and_never_goes_back(void **stat
         if (c->ack_floor.sseq != rows[i].floor_sseq || c->ack_floor.cseq != rows[i].floor_cseq)
             fail_msg("row %zu: %d %d", i, (int)c->ack_floor.sseq, (int)c->ack_floor.cseq);
     }
-    assert_int_equal(c->pending_count, 0);
+    assert_int_equal(c->pending.count, 0);
     assert_int_equal(c->ack_floor.cseq, 7);
-    assert_int_equal(c->redelivered, 0);
+    assert_int_equal(c->pending.redelivered, 0);
 }
 
 static void many_pending_are_found_and_settled_in_any_order(void **state)
@@ -134,12 +134,13 @@ static void many_pending_are_found_and_settled_in_any_order(void **state)
         state_world_deliver(&w, c, seq, seq + 49);
     for (stream_seq i = 0; i < 500; i++) {
         stream_seq seq = i * 7 % 500 + 1; /* 7 and 500 share no factor: each once */
-        assert_non_null(consumer_find(c, seq));
+        assert_true(pending_find(&c->pending, seq, NULL));
         assert_int_equal(state_world_ack(&w, c, ACK_ACK, seq), 1);
-        assert_null(consumer_find(c, seq));
-        pending_compact(c);
-        for (size_t k = 1; k < c->pending_count; k++)
-            assert_true(c->pending[k - 1].sseq < c->pending[k].sseq);
+        assert_false(pending_find(&c->pending, seq, NULL));
+        uint64_t count = 0;
+        PENDING_FOREACH (p, &c->pending)
+            count++;
+        assert_int_equal(count, c->pending.count);
     }
     assert_int_equal(c->ack_floor.sseq, 500);
 }

@@ -11,27 +11,28 @@
 
 #define SEQS 64
 
-static void expect_same(const struct given_up *g, const uint32_t *deliveries)
+static void expect_same(const struct pending *g, const uint32_t *deliveries)
 {
     uint64_t count = 0;
     for (stream_seq seq = 1; seq < SEQS; seq++) {
-        const struct given_up_run *run = given_up_find(g, seq);
-        assert_int_equal(run == NULL ? 0 : run->deliveries, deliveries[seq]);
-        if (run != NULL) assert_int_equal(run->cseq + (seq - run->sseq), seq + 100);
-        count += run != NULL;
+        struct consumer_pending p;
+        bool found = pending_find(g, seq, &p);
+        assert_int_equal(found ? p.deliveries : 0, deliveries[seq]);
+        if (found) assert_int_equal(p.first_cseq, seq + 100);
+        count += found;
     }
     assert_int_equal(g->count, count);
 }
 
-static void change(struct given_up *g, uint32_t *deliveries, uint64_t random)
+static void change(struct pending *g, uint32_t *deliveries, uint64_t random)
 {
     stream_seq seq = 1 + (random >> 20) % (SEQS - 1);
     uint64_t kind = (random >> 40) % 40;
     if (kind == 0) {
-        (void)given_up_remove_upto(g, seq);
+        (void)pending_remove_upto(g, seq);
         memset(deliveries, 0, (seq + 1) * sizeof *deliveries);
     } else if (kind < 10) {
-        assert_int_equal(given_up_remove(g, seq), deliveries[seq] != 0);
+        assert_int_equal(pending_remove(g, seq, NULL), deliveries[seq] != 0);
         deliveries[seq] = 0;
     } else if (deliveries[seq] == 0) {
         deliveries[seq] = kind < 15 ? 2 : 1;
@@ -42,46 +43,47 @@ static void change(struct given_up *g, uint32_t *deliveries, uint64_t random)
 static void random_changes_match_a_model_and_survive_saving(void **state)
 {
     (void)state;
-    struct given_up g = {0};
+    struct pending g = {0};
     uint32_t deliveries[SEQS] = {0};
     uint64_t random = 1;
+    pending_fit(&g, 0); /* Runs meet the ends of pages. */
     for (int i = 0; i < 5000; i++) {
         random = random * UINT64_C(6364136223846793005) + 1;
         change(&g, deliveries, random);
         expect_same(&g, deliveries);
         struct writer w;
         writer_init(&w, 64);
-        given_up_save(&g, &w);
+        given_up_save(&g, 0, &w);
         struct reader r = reader_of(w.base, w.bytes);
-        struct given_up loaded = {0};
+        struct pending loaded = {0};
         assert_int_equal(given_up_load(&loaded, &r, SEQS - 1), 0);
         expect_same(&loaded, deliveries);
-        given_up_clear(&loaded);
+        pending_clear(&loaded);
         writer_free(&w);
     }
-    given_up_clear(&g);
+    pending_clear(&g);
 }
 
 static void neighbours_share_a_run(void **state)
 {
     (void)state;
-    struct given_up g = {0};
+    struct pending g = {0};
     for (stream_seq seq = 1; seq <= 1000; seq++) {
         given_up_add(&g, (struct given_up_run){seq, seq, 1, 3});
     }
-    assert_int_equal(g.run_count, 1);
-    given_up_clear(&g);
+    assert_int_equal(pending_inline_items(&g), 1);
+    pending_clear(&g);
 }
 
 static void a_sequence_that_was_never_delivered_is_refused(void **state)
 {
     (void)state;
-    struct given_up g = {0};
+    struct pending g = {0};
     struct writer w;
     writer_init(&w, 64);
     given_up_add(&g, (struct given_up_run){5, 1, 3, 1});
-    given_up_save(&g, &w);
-    given_up_clear(&g);
+    given_up_save(&g, 0, &w);
+    pending_clear(&g);
     struct reader r = reader_of(w.base, w.bytes);
     assert_int_equal(given_up_load(&g, &r, 6), E_CORRUPT);
     writer_free(&w);

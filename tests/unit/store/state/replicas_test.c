@@ -174,7 +174,7 @@ static uint64_t waiting(struct consumer *c)
     while ((rc = store_next(c->stream->store, &from, NULL, 0, 100, &cursor, &m)) != E_NOTFOUND)
         if (rc == 0 && consumer_needs(c, m.seq, m.subject)) count++;
     store_cursor_close(&cursor);
-    return count;
+    return count + (c->latest == NULL ? 0 : c->latest->copies.count); /* Of replaced messages. */
 }
 
 static void check_consumers(const struct list *consumers)
@@ -184,11 +184,10 @@ static void check_consumers(const struct list *consumers)
         if (!consumer_counting(c) && c->num_pending != waiting(c))
             fail_msg("seed %lu, step %d: %.*s counts %lu, there are %lu", seed, step,
                      (int)c->name.bytes, c->name.at, c->num_pending, waiting(c));
-        pending_compact(c);
-        for (size_t i = 0; i < c->pending_count; i++) {
-            if (!store_has(c->stream->store, c->pending[i].sseq))
+        PENDING_FOREACH (p, &c->pending) {
+            if (!store_has(c->stream->store, p->sseq))
                 fail_msg("seed %lu, step %d: %.*s waits for an ack of %lu, which is gone", seed,
-                         step, (int)c->name.bytes, c->name.at, c->pending[i].sseq);
+                         step, (int)c->name.bytes, c->name.at, p->sseq);
         }
         if (c->ack_floor.sseq > c->delivered.sseq)
             fail_msg("seed %lu, step %d: %.*s acked up to %lu, got up to %lu", seed, step,
@@ -446,9 +445,9 @@ static void put_delivery(struct writer *out, struct consumer *c)
     }
     store_cursor_close(&cursor);
     if (one_in(2)) d.skip_to = scanned;
-    pending_compact(c);
-    for (size_t i = 0; i < c->pending_count && d.again_count < ARRAY_COUNT(again); i++)
-        if (one_in(6)) again[d.again_count++] = c->pending[i].sseq;
+    for (struct consumer_pending p = {0};
+         d.again_count < ARRAY_COUNT(again) && pending_after(&c->pending, p.sseq, &p);)
+        if (one_in(6)) again[d.again_count++] = p.sseq;
     if (one_in(4)) { /* with its publishes */
         d.ahead = true;
         d.next = false;
@@ -466,11 +465,11 @@ static void put_ack(struct writer *out, struct consumer *c)
     stream_seq seqs[8];
     struct command_ack k = {.stream = c->stream->id, .consumer = c->id};
     k.kind = one_in(2) ? ACK_ACK : (uint8_t)rnd(ACK_UNSENT + 1);
-    pending_compact(c);
-    for (size_t i = 0; i < c->pending_count && k.seq_count < ARRAY_COUNT(seqs); i++) {
+    for (struct consumer_pending p = {0};
+         k.seq_count < ARRAY_COUNT(seqs) && pending_after(&c->pending, p.sseq, &p);) {
         if (!one_in(3)) continue;
-        k.cseq = c->pending[i].cseq;
-        seqs[k.seq_count++] = c->pending[i].sseq;
+        k.cseq = p.cseq;
+        seqs[k.seq_count++] = p.sseq;
         if (k.kind == ACK_UNSENT) break;
     }
     if (k.seq_count == 0) seqs[k.seq_count++] = 1 + rnd(stream_counts(c->stream).last + 3);

@@ -92,7 +92,7 @@ static void a_reset_leaves_no_list_behind(void **state)
     state_world_flush(&w);
     state_world_crash(&w);
     s = state_stream(w.state, TEXT("A"), TEXT("S"));
-    assert_int_equal(stream_consumer(s, TEXT("c"))->pending_count, 2);
+    assert_int_equal(stream_consumer(s, TEXT("c"))->pending.count, 2);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)

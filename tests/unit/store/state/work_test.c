@@ -7,6 +7,7 @@
 #include "tests/unit/store/state/world.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "store/state/level.h"
 
@@ -194,6 +195,67 @@ static void ack_all(struct stream *s, const struct request *r)
     } while (w.result.rest.from != 0);
 }
 
+/* ---- a consumer that has acked nothing ---- */
+
+#define UNACKED "\"ack_policy\":\"explicit\",\"deliver_subject\":"
+
+static void ack_seqs(struct consumer *c, enum ack_kind kind, stream_seq first, uint64_t step)
+{
+    stream_seq seqs[50];
+    struct command_ack k = {
+        .stream = c->stream->id, .consumer = c->id, .kind = (uint8_t)kind, .seq_count = 50};
+    struct writer commands;
+    for (size_t i = 0; i < ARRAY_COUNT(seqs); i++)
+        seqs[i] = first + i * step;
+    writer_init(&commands, 0);
+    entry_put_ack(&commands, &k, seqs);
+    apply(&commands);
+}
+
+/* Every third message is given up, and the others are pending. */
+static void leave_unacked(struct stream *s)
+{
+    struct consumer *c = add_consumer(s, "c", UNACKED "\"a\",\"max_deliver\":1");
+    for (stream_seq seq = 1; seq <= stream_counts(s).last; seq += 250) {
+        assert_int_equal(state_world_deliver(&w, c, seq, seq + 249), JS_OK);
+        state_world_forget(&w);
+    }
+    for (stream_seq seq = 3; seq <= stream_counts(s).last; seq += 150)
+        ack_seqs(c, ACK_EXHAUSTED, seq, 3);
+}
+
+static void unacked_ack(struct stream *s, const struct request *r)
+{
+    struct consumer *c = stream_consumer(s, TEXT("c"));
+    ack_seqs(c, (enum ack_kind)r->flags, 1, stream_counts(s).last / 50);
+    assert_in_range(w.result.count, 25, stream_counts(s).last);
+}
+
+static void unacked_update(struct stream *s, const struct request *r)
+{
+    struct consumer *c = stream_consumer(s, TEXT("c"));
+    char json[300];
+    snprintf(json, sizeof json, "{\"durable_name\":\"c\",\"max_ack_pending\":-1," UNACKED "%s}",
+             r->text);
+    struct command_consumer command = {.config = text_of(json), .seen = c->id};
+    assert_int_equal(state_world_consumer_as(&w, s, command), JS_OK);
+    note_entry();
+    while (state_world_expire(&w, s, 4096) != 0)
+        note_entry();
+    assert_int_equal(c->pending.count * 100 / stream_counts(s).msgs, r->flags);
+}
+
+static void unacked_end(struct stream *s, const struct request *r)
+{
+    uint32_t id = stream_consumer(s, TEXT("c"))->id;
+    struct writer commands;
+    writer_init(&commands, 0);
+    if (r->flags == 0)
+        entry_put_consumer_delete(&commands, &(struct command_consumer_delete){s->id, id});
+    if (r->flags != 0) entry_put_reset(&commands, &(struct command_reset){s->id, id, 0});
+    apply(&commands);
+}
+
 static const struct request requests[] = {
     {"publish with an id", publish, "s.hot", PUBLISH_MSG_ID, 100},
     {"publish with a TTL", publish, "s.hot", PUBLISH_TTL, 100},
@@ -235,6 +297,20 @@ static const struct request requests[] = {
     {"mirror a subject", mirror, "\"filter_subject\":\"s.hot\"", 50, 100},
     {"delete consumers", leave, "\"ack_policy\":\"explicit\",\"filter_subject\":\"s.hot\"", 0, 50},
     {"ack all", ack_all, "\"ack_policy\":\"all\"", 0, 0},
+    /* With this prefix, leave_unacked comes first. */
+    {"unacked: ack some", unacked_ack, "", ACK_ACK, 100},
+    {"unacked: nak some", unacked_ack, "", ACK_NAK, 100},
+    {"unacked: give some up", unacked_ack, "", ACK_EXHAUSTED, 100},
+    {"unacked: ack all", unacked_ack, "", ACK_ALL, 100},
+    {"unacked: raise max_deliver", unacked_update, "\"a\",\"max_deliver\":2", 100, 100},
+    {"unacked: move the consumer", unacked_update, "\"b\",\"max_deliver\":1", 66, 100},
+    {"unacked: delete the consumer", unacked_end, "", 0, 100},
+    {"unacked: reset the consumer", unacked_end, "", 1, 100},
+    {"unacked: purge all", purge, "", 0, 0},
+    {"unacked: purge below", purge, "", 1, 50},
+    {"unacked: purge a subject", purge, "s.hot", 0, 50},
+    {"unacked: delete a message", delete_first, "", 0, 100},
+    {"unacked: lower max_msgs", change, "\"max_msgs\":1", 0, 0},
 };
 
 static uint64_t most_work(const struct request *r, unsigned count, bool cold)
@@ -249,6 +325,7 @@ static uint64_t most_work(const struct request *r, unsigned count, bool cold)
     state_world_apply(&w, &commands);
     struct stream *s = stream("{\"name\":\"S\"," KEYS "}");
     fill(s, count);
+    if (strncmp(r->name, "unacked:", 8) == 0) leave_unacked(s);
     state_world_flush(&w);
     if (cold) state_world_crash(&w);
     s = state_stream(w.state, TEXT("A"), TEXT("S"));

@@ -39,3 +39,10 @@ static inline struct consumer *consumer(struct stream *s, const char *json)
     if (c == NULL) fail_msg("%d %s", w.result.error, w.detail);
     return c;
 }
+
+static inline struct consumer_pending pending_of(const struct consumer *c, stream_seq seq)
+{
+    struct consumer_pending p;
+    assert_true(pending_find(&c->pending, seq, &p));
+    return p;
+}

@@ -56,7 +56,8 @@ static void who_listens_gets_nothing_before_the_stream_is_complete(void **test)
     struct writer records;
     struct store_msg m = {.seq = 1, .time_ns = 1, .subject = TEXT("s"), .body = TEXT("x")};
     struct consumer_pending p = {.sseq = 1, .cseq = 1, .first_cseq = 1, .deliveries = 1};
-    struct consumer c = {.num_pending = 1, .pending = &p, .pending_count = 1};
+    struct consumer c = {.num_pending = 1};
+    pending_add(&c.pending, p);
     c.delivered.sseq = c.delivered.cseq = 1;
     const char *config = json("{'durable_name':'c','ack_policy':'explicit','deliver_subject':'d'}");
     assert_int_equal(consumer_config_read(text_of(config), &c.config), 0);
@@ -67,6 +68,7 @@ static void who_listens_gets_nothing_before_the_stream_is_complete(void **test)
     backup_put_consumer(&records, &c);
     backup_put_end(&records, 2, 2);
     consumer_config_free(&c.config);
+    pending_close(&c.pending);
     inbox_open(&d, "d", NULL);
     restore(RESTORE_BEGIN, 0, (struct text){0});
     struct stream *s = state_stream(world->state, text_of(world->account->name), TEXT("S"));
