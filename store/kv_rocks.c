@@ -486,9 +486,10 @@ static void options_fill(struct rocks *r)
     rocksdb_options_set_target_file_size_base(data, GIB(1));
     rocksdb_options_t *state = options_new(r, KIB(8), true);
     rocksdb_options_set_num_levels(state, 7);
-    rocksdb_options_set_max_bytes_for_level_base(state, MIB(64));
+    /* Each flush has the first and the last key, so four of them rewrite all of level 1. */
+    rocksdb_options_set_max_bytes_for_level_base(state, MIB(16));
     rocksdb_options_set_level0_file_num_compaction_trigger(state, 4);
-    rocksdb_options_set_target_file_size_base(state, MIB(16));
+    rocksdb_options_set_target_file_size_base(state, MIB(4));
     r->options[KV_DATA] = data;
     r->options[KV_STATE] = state;
 }

@@ -12,6 +12,7 @@
 #define PAGE_ROWS_MAX 64
 #define PAGE_BYTES_MAX KIB(8) /* A page with long subjects or histories is split sooner. */
 #define SPLIT_SAMPLES 7       /* A page is split at the median of this many rows. */
+#define RANGE_MISSES 4
 
 static const struct page_class index_class;
 
@@ -329,6 +330,24 @@ bool subject_index_has_row(struct store_stream *ss, uint64_t hash, struct text s
     if (all_resident(ss)) return true;
     struct subject_edit e = look_up(ss, hash, subject);
     return e.row != NULL || e.page->complete;
+}
+
+/* Keys often come in order. When apply misses several in one page, one read of the page's range
+ * replaces the reads of the following ones. Those that it doesn't cover are read in the next round.
+ */
+void subject_index_fetch_row(struct store_stream *ss, struct text subject)
+{
+    struct subject_index *x = index_of(ss);
+    const struct block_fetches *fetches = &ss->store->fetches;
+    if (!fetches->for_apply || fetches->rounds != 0) {
+        page_fetch_row(ss, subject);
+        return;
+    }
+    const struct subject_page *p = page_at(ss, subject);
+    if (fetches->awaited == 0 || x->missed_page != (uintptr_t)p) x->misses = 0;
+    x->missed_page = (uintptr_t)p;
+    if (++x->misses < RANGE_MISSES) page_fetch_row(ss, subject);
+    if (x->misses == RANGE_MISSES) page_fetch_range(ss, subject, subject_bound(p->high));
 }
 
 static struct subject_edit load(struct store_stream *ss, uint64_t hash, struct text subject)

@@ -15,6 +15,8 @@ struct subject_index {
     uint64_t count;    /* Subjects with messages. */
     uint64_t resident; /* Those of them in memory. If all are, no read is needed. */
     struct subject_shortcuts shortcuts;
+    uintptr_t missed_page; /* The page in which apply last missed a row, */
+    unsigned misses;       /* and how often in a row. */
 };
 
 /* A row that may be changed, and its page. */
@@ -42,6 +44,8 @@ subject_index_page(struct store_stream *ss, struct text from, struct text until)
 /* Return true if subject_index_find, or subject_index_page, would not read. */
 bool subject_index_has_row(struct store_stream *ss, uint64_t hash, struct text subject);
 bool subject_index_has_page(struct store_stream *ss, struct text from);
+/* Starts reading a row that is not resident. */
+void subject_index_fetch_row(struct store_stream *ss, struct text subject);
 /* Cache the result of subject_rows_get, or subject_rows_scan. Resident rows take precedence. No
  * flush may have completed since the read began. */
 void subject_index_adopt_row(struct store_stream *ss,

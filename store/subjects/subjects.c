@@ -61,15 +61,27 @@ bool subjects_resident(const struct store_stream *ss)
     return ss->subjects.index.resident == ss->subjects.count || !ss->subjects.durable;
 }
 
+static bool row_resident(struct store_stream *ss, uint64_t hash, struct text subject)
+{
+    uint32_t bucket;
+    if (subject_buckets_locate(&ss->subjects.buckets, hash, &bucket))
+        return subject_buckets_resident(ss, bucket);
+    return subject_index_has_row(ss, hash, subject);
+}
+
+bool store_subject_resident(struct store_stream *ss, struct text subject)
+{
+    return subjects_resident(ss) || row_resident(ss, subjects_hash(ss, subject), subject);
+}
+
 bool subjects_ready(struct store_stream *ss, uint64_t hash, struct text subject)
 {
     uint32_t bucket;
+    if (row_resident(ss, hash, subject)) return true;
     if (subject_buckets_locate(&ss->subjects.buckets, hash, &bucket)) {
-        if (subject_buckets_resident(ss, bucket)) return true;
         page_fetch_bucket(ss, bucket);
     } else {
-        if (subject_index_has_row(ss, hash, subject)) return true;
-        page_fetch_row(ss, subject);
+        subject_index_fetch_row(ss, subject);
     }
     return false;
 }

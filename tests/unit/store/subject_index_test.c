@@ -230,6 +230,34 @@ static void apply_that_waits_reads_nothing_on_the_loop(void **state)
     }
 }
 
+/* Returns the reads that apply starts until 200 new keys are ready, which are `step` users apart.
+ */
+static unsigned reads_for_new_keys(unsigned step)
+{
+    unsigned reads = 0;
+    begin(MIB(64), 1, true);
+    fill_keys(20000);
+    restart();
+    assert_false(store_subject_resident(w.ss, name("key", 7, 10)));
+    for (unsigned round = 0; round < 2; round++) {
+        for (unsigned i = 0; i < 200; i++)
+            (void)store_ready_last(w.ss, name("key", 7 + i * step, 10 + i));
+        reads += w.store->fetches.awaited;
+        step_env_run_all(w.env);
+    }
+    for (unsigned i = 0; i < 200; i++)
+        assert_true(store_subject_resident(w.ss, name("key", 7 + i * step, 10 + i)));
+    end();
+    return reads;
+}
+
+static void neighbouring_keys_share_a_read(void **state)
+{
+    (void)state;
+    assert_in_range(reads_for_new_keys(0), 1, 4);
+    assert_in_range(reads_for_new_keys(9), 100, 200);
+}
+
 static void apply_stops_waiting_for_a_row_that_cannot_be_read(void **state)
 {
     (void)state;
@@ -384,6 +412,7 @@ int main(void)
         cmocka_unit_test(a_reader_of_a_rare_subject_fetches_only_its_next_blocks),
         cmocka_unit_test(large_messages_are_found_and_removed_unread),
         cmocka_unit_test(apply_that_waits_reads_nothing_on_the_loop),
+        cmocka_unit_test(neighbouring_keys_share_a_read),
         cmocka_unit_test(apply_stops_waiting_for_a_row_that_cannot_be_read),
         cmocka_unit_test(a_read_that_a_flush_overtook_is_discarded),
         cmocka_unit_test(new_keys_past_the_budget_stay_within_it_and_cost_one_read_each),
