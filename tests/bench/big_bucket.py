@@ -17,6 +17,7 @@ import servers  # noqa: E402
 MILLION = 1_000_000
 BURST = 10_000  # Only the last put of a burst asks for an acknowledgement.
 VALUE = b"v" * 64
+PUT = b"PUB $KV.big.%b %d\r\n%b\r\n"
 KEYS: dict[str, Callable[[int], bytes]] = {
     "ordered": lambda i: b"user%d.item%d" % (i // 10, i % 10),
     "random": lambda i: b"%016x" % (i * 0x9E3779B97F4A7C15 % 2**64),
@@ -40,7 +41,7 @@ def fill(nodes: list[servers.Server], millions: int, key: Callable[[int], bytes]
         began, cpu = time.monotonic(), sum(map(cpu_seconds, nodes))
         for first in range(million * MILLION, (million + 1) * MILLION, BURST):
             last = first + BURST - 1
-            client.send(b"".join(b"PUB $KV.big.%b %d\r\n%b\r\n" % (key(i), len(VALUE), VALUE) for i in range(first, last)))
+            client.send(b"".join(PUT % (key(i), len(VALUE), VALUE) for i in range(first, last)))
             client.js_pub("$KV.big." + key(last).decode(), VALUE, timeout=60)
         cpu = (sum(map(cpu_seconds, nodes)) - cpu) / len(nodes)
         peak = max(map(peak_megabytes, nodes))

@@ -241,12 +241,12 @@ static unsigned reads_for_new_keys(unsigned step)
     assert_false(store_subject_resident(w.ss, name("key", 7, 10)));
     for (unsigned round = 0; round < 2; round++) {
         for (unsigned i = 0; i < 200; i++)
-            (void)store_ready_last(w.ss, name("key", 7 + i * step, 10 + i));
+            (void)store_ready_last(w.ss, name("key", 7 + i * step, 100 + i));
         reads += w.store->fetches.awaited;
         step_env_run_all(w.env);
     }
     for (unsigned i = 0; i < 200; i++)
-        assert_true(store_subject_resident(w.ss, name("key", 7 + i * step, 10 + i)));
+        assert_true(store_subject_resident(w.ss, name("key", 7 + i * step, 100 + i)));
     end();
     return reads;
 }
