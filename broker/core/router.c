@@ -9,11 +9,9 @@
 
 #include "broker/core/subject.h"
 #include "broker/core/subject_cache.h"
+#include "broker/core/watch_index.h"
 #include "store/base/env.h"
 
-#define ROUTER_WATCH_LISTS                                                                         \
-    256                    /* by hash: every SUB and UNSUB looks for who watches its subject       \
-                            */
 #define ROUTER_POOL_MAX 16 /* results kept for reuse: as deep as deliveries nest */
 
 struct account_router {
@@ -21,8 +19,7 @@ struct account_router {
     struct account *account;
     struct subject_trie trie;
     struct subject_cache cache;
-    struct list watches[ROUTER_WATCH_LISTS];
-    size_t watch_count;
+    struct watch_index watches;
     size_t passers; /* subscriptions that pass messages on */
     uint64_t match_count, fanout_sum, fanout_max;
 };
@@ -80,8 +77,7 @@ static struct account_router *router_of(struct router *r, struct account *a)
     ar->account = a;
     subject_trie_init(&ar->trie, env_random(r->o.env));
     subject_cache_init(&ar->cache, env_random(r->o.env));
-    for (size_t i = 0; i < ROUTER_WATCH_LISTS; i++)
-        list_init(&ar->watches[i]);
+    watch_index_init(&ar->watches, ar->cache.seed);
     list_push_back(&r->accounts, &ar->in_router);
     a->router = ar;
     return ar;
@@ -97,6 +93,7 @@ void router_free(struct router *r)
         struct account_router *ar = CONTAINER_OF(at, struct account_router, in_router);
         subject_cache_free(&ar->cache);
         subject_trie_free(&ar->trie);
+        watch_index_free(&ar->watches);
         ar->account->router = NULL;
         free(ar);
     }
@@ -131,20 +128,9 @@ static void router_due(struct env_defer *d)
     }
 }
 
-static struct list *watch_list(struct account_router *ar, struct text subject)
+static void watches_due(struct router *r, struct account_router *ar, struct text filter)
 {
-    return &ar->watches[subject_cache_hash(&ar->cache, subject) % ROUTER_WATCH_LISTS];
-}
-
-/* subject empty: all of the list. */
-static void watches_due(struct router *r, const struct list *watches, struct text subject)
-{
-    LIST_FOREACH (at, watches) {
-        struct router_watch *w = CONTAINER_OF(at, struct router_watch, node);
-        if (list_linked(&w->due)) continue;
-        if (subject.bytes != 0 && !subject_match(subject, w->subject)) continue;
-        list_push_back(&r->due, &w->due);
-    }
+    watch_index_collect(&ar->watches, filter, &r->due);
     if (!list_empty(&r->due)) env_defer(r->o.env, &r->due_defer);
 }
 
@@ -152,13 +138,7 @@ static void router_watchers(struct router *r, struct account_router *ar, struct 
 {
     if (r->changed != NULL && ar->account->imports != NULL)
         r->changed(r->changed_ctx, ar->account, subject);
-    if (ar->watch_count == 0) return;
-    if (subject_valid_literal(subject)) {
-        watches_due(r, watch_list(ar, subject), subject);
-        return;
-    }
-    for (size_t i = 0; i < ROUTER_WATCH_LISTS; i++)
-        watches_due(r, &ar->watches[i], subject);
+    watches_due(r, ar, subject);
 }
 
 void router_on_changed(struct router *r,
@@ -509,8 +489,7 @@ void router_peer_gone(struct router *r, node_id peer)
         struct account_router *ar = CONTAINER_OF(at, struct account_router, in_router);
         subject_trie_peer_gone(&ar->trie, peer);
         subject_cache_drop_all(&ar->cache);
-        for (size_t i = 0; ar->watch_count != 0 && i < ROUTER_WATCH_LISTS; i++)
-            watches_due(r, &ar->watches[i], (struct text){0});
+        watches_due(r, ar, TEXT(">"));
     }
 }
 
@@ -630,25 +609,19 @@ void router_watch(struct router *r, struct router_watch *w)
 {
     struct account_router *ar = router_of(r, w->account);
     w->due = (struct list_node){0};
-    list_push_back(watch_list(ar, w->subject), &w->node);
-    ar->watch_count++;
+    watch_index_add(&ar->watches, w);
 }
 
 void router_unwatch(struct router *r, struct router_watch *w)
 {
-    if (list_linked(&w->node)) router_of(r, w->account)->watch_count--;
-    list_remove(&w->node);
+    if (list_linked(&w->node)) watch_index_remove(&router_of(r, w->account)->watches, w);
     list_remove(&w->due);
 }
 
 bool router_watched(const struct account *a, struct text subject)
 {
     struct account_router *ar = a->router;
-    if (ar == NULL || ar->watch_count == 0) return false;
-    LIST_FOREACH (at, watch_list(ar, subject)) {
-        if (text_equal(CONTAINER_OF(at, struct router_watch, node)->subject, subject)) return true;
-    }
-    return false;
+    return ar != NULL && watch_index_has(&ar->watches, subject);
 }
 
 /* ---- for operators ---- */
@@ -665,6 +638,7 @@ void router_stats(const struct router *r, struct router_stats *out)
         out->removes += ar->trie.remove_count;
         out->matches += ar->match_count;
         out->cache_hits += ar->cache.hits;
+        out->watches_compared += ar->watches.compared;
         if (ar->fanout_max > out->max_fanout) out->max_fanout = ar->fanout_max;
         fanout += ar->fanout_sum;
     }

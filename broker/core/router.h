@@ -130,8 +130,10 @@ void router_on_changed(struct router *r, void (*changed)(void *ctx, struct accou
 /* Interest in what matches this subject may have changed, as seen from this account. */
 void router_touch(struct router *r, struct account *a, struct text subject);
 /* Calls changed (later, at the end of the turn) whenever interest in this literal subject may have come or gone, on any node. */
+#define ROUTER_WATCH_PREFIXES 3
 struct router_watch {
     struct list_node node;
+    struct list_node prefixed[ROUTER_WATCH_PREFIXES]; /* By its first one, two and three tokens. */
     struct account *account;
     struct text subject;
     void (*changed)(struct router_watch *w);
@@ -147,6 +149,7 @@ void router_interest_each(struct router *r, void (*each)(void *ctx, struct accou
 
 struct router_stats {
     uint64_t subs, cached, inserts, removes, matches, cache_hits, max_fanout;
+    uint64_t watches_compared; /* With the subjects of subscriptions that came or went. */
     double avg_fanout;
 };
 /* Of all accounts. */
