@@ -186,6 +186,8 @@ static void conn_close(struct conn *c)
     wheel_stop(c->listener->wheel, &c->expiry);
     list_remove(&c->in_flush);
     list_remove(&c->in_held);
+    if (c->holder != NULL) *c->holder = NULL;
+    c->holder = NULL;
     if (c->sock == NULL) return;
     if (c->websocket) sock_ws_status(c->sock, conn_ws_status(c->reason));
     c->sock->ops->close(c->sock);
@@ -265,7 +267,7 @@ void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
     c->reason = reason;
     conn_log_end(c);
     if (reason_is_slow(reason)) {
-        conn_subs_clear(c);
+        (void)conn_subs_shed(c);
         conn_close(c);
         return;
     }
@@ -273,7 +275,7 @@ void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
     wheel_stop(c->listener->wheel, &c->timer);
     wheel_stop(c->listener->wheel, &c->stall);
     list_remove(&c->in_held);
-    conn_subs_clear(c);
+    (void)conn_subs_shed(c);
     wheel_start_in(c->listener->wheel, &c->deadline, CONN_ENDING_NS_MAX);
     c->paused = false;
     c->sock->ops->resume(c->sock);
@@ -299,7 +301,7 @@ static void conn_remember(struct conn *c)
         .in_bytes = c->in_bytes,
         .out_msgs = c->out_msgs,
         .out_bytes = c->out_bytes,
-        .subs = c->sub_count != 0 ? c->sub_count : c->sub_count_last,
+        .subs = c->sub_count != 0 && !c->shedding ? c->sub_count : c->sub_count_last,
         .reason = c->reason,
         .tls_version = c->tls_version,
         .tls_cipher = c->tls_cipher,
@@ -329,9 +331,19 @@ static void conn_cookies_free(struct conn_cookies *cookies)
     free(cookies);
 }
 
+static void conn_free_due(struct wheel_entry *e)
+{
+    conn_free(CONTAINER_OF(e, struct conn, timer));
+}
+
 void conn_free(struct conn *c)
 {
     struct listener *l = c->listener;
+    if (!conn_subs_shed(c)) {
+        c->timer.cb = conn_free_due;
+        conn_timer_start(c, NS_PER_MS);
+        return;
+    }
     outq_free(&c->out);
     slice_release(&c->rest);
     map_free(&c->by_sid);
@@ -366,7 +378,7 @@ void conn_closed(struct sock *s, int rc, bool reset)
     if (told && c->listener->o.client != NULL) {
         c->listener->o.client(c->listener->o.ctx, c, false);
     }
-    conn_subs_clear(c);
+    (void)conn_subs_shed(c);
     list_remove(&c->in_listener);
     (void)map_take_u64(&c->listener->by_cid, c->cid);
     if (c->connected) conn_login_count(c, false);

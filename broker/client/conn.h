@@ -43,6 +43,7 @@ struct conn {
     struct text parsed; /* from the operation that is being done on; NULL: none is */
     bool stalled; /* it filled somebody's queue in this turn */
     node_id full; /* that of a peer, which must get emptier before it is read on; 0: none */
+    struct conn **holder; /* See conn_suspend; NULL if it is not suspended. */
     uint64_t crowd_round, crowd_bytes; /* What it added in that round of listener.releases. */
     /* out */
     struct outq out;
@@ -82,6 +83,8 @@ struct conn {
     struct list subs;
     struct map by_sid;
     uint32_t sub_count, sub_count_last; /* last: when they were dropped, for /connz */
+    uint32_t sub_changes;               /* SUB and UNSUB operations so far. */
+    bool shedding;                      /* It ends, and its subscriptions are dropped in parts. */
     /* numbers */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
     int64_t start_wall_ns;
@@ -102,6 +105,10 @@ void conn_flush(struct conn *c);
 void conn_send_info(struct conn *c);
 /* It added so many bytes to a long queue for the log. After a few it waits for listener_hold. */
 void conn_crowding(struct conn *c, size_t bytes);
+/* Stops reading from *holder after the current operation, until conn_continue. If the connection
+ * closes meanwhile, *holder becomes NULL. Returns false if it is suspended already, or ends. */
+bool conn_suspend(struct conn **holder);
+void conn_continue(struct conn *c);
 /* -ERR '<text>', the connection goes on. */
 void conn_error(struct conn *c, const char *text);
 /* An error line in the log about this client; too many in one second are only counted. */
@@ -122,6 +129,7 @@ void conn_drained(struct sock *s);
 
 /* ---- conn_in.c ---- */
 void conn_take(struct conn *c, struct sock *s);   /* from now on its bytes come from there */
+void conn_yield(struct conn *c);                  /* Pauses reading for a few milliseconds. */
 void conn_keep(struct conn *c, struct text left); /* for the next read to begin with */
 void conn_resume(struct conn *c);                 /* reads again after a hold */
 /* What it published goes to this peer, whose link takes no more for now. */
@@ -153,6 +161,8 @@ void conn_subs_init(struct conn *c);
 void conn_subs_add(struct conn *c, const struct parser_op *op);
 void conn_subs_max(struct conn *c, const struct parser_op *op);
 void conn_subs_clear(struct conn *c);
+/* Drops some subscriptions of a connection that ends. Returns true if none is left. */
+bool conn_subs_shed(struct conn *c);
 /* It is about to be sent away: consumers turn to others, or wait, and it has time to ack what it got
  * from them. False: it was there for none. */
 bool conn_subs_leave(struct conn *c);

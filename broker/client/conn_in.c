@@ -55,9 +55,14 @@ static const struct refusal refusals[] = {
  * read. */
 static void conn_stall(struct conn *c)
 {
-    c->paused = true;
     c->stalls++;
     c->listener->stats.stalls++;
+    conn_yield(c);
+}
+
+void conn_yield(struct conn *c)
+{
+    c->paused = true;
     wheel_start_in(c->listener->wheel, &c->stall, CONN_STALL_NS);
 }
 
@@ -160,12 +165,28 @@ void conn_resume(struct conn *c)
 {
     if (c->parsed.at != NULL || c->state >= CONN_ENDING || wheel_pending(&c->stall)) return;
     list_remove(&c->in_held);
+    if (c->holder != NULL) return;
     c->paused = false;
     c->stalled = false;
     c->full = 0;
     if (!conn_reads(c)) return;
     if (c->rest.bytes >= c->need && c->rest.bytes != 0) conn_parse_rest(c);
     if (conn_reads(c) && c->sock != NULL) c->sock->ops->resume(c->sock);
+}
+
+bool conn_suspend(struct conn **holder)
+{
+    struct conn *c = *holder;
+    if (c->holder != NULL || c->state >= CONN_ENDING) return false;
+    c->holder = holder;
+    c->paused = true;
+    return true;
+}
+
+void conn_continue(struct conn *c)
+{
+    c->holder = NULL;
+    if (!list_linked(&c->in_held)) conn_resume(c);
 }
 
 void conn_take(struct conn *c, struct sock *s)

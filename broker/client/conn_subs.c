@@ -9,6 +9,8 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
+#define SUBS_AT_ONCE 8192 /* Added or dropped in one loop iteration: about 10 ms. */
+
 static struct text sub_sid(const void *value)
 {
     return ((const struct conn_sub *)value)->sid;
@@ -35,6 +37,21 @@ void conn_subs_clear(struct conn *c)
     while ((at = list_first(&c->subs)) != NULL) {
         sub_drop(c, CONTAINER_OF(at, struct conn_sub, sub.in_conn));
     }
+}
+
+bool conn_subs_shed(struct conn *c)
+{
+    if (c->sub_count != 0 && !c->shedding) c->sub_count_last = c->sub_count;
+    c->shedding = true;
+    for (unsigned n = 0; c->sub_count != 0 && (n < SUBS_AT_ONCE || c->listener->closing); n++)
+        sub_drop(c, CONTAINER_OF(list_first(&c->subs), struct conn_sub, sub.in_conn));
+    return c->sub_count == 0;
+}
+
+/* A client that reconnects sends all of its subscriptions at once. */
+static void count_change(struct conn *c)
+{
+    if (++c->sub_changes % SUBS_AT_ONCE == 0) conn_yield(c);
 }
 
 bool conn_subs_leave(struct conn *c)
@@ -268,6 +285,7 @@ static uint64_t subs_limit(const struct conn *c)
 void conn_subs_add(struct conn *c, const struct parser_op *op)
 {
     bool filtered;
+    count_change(c);
     if (!subject_valid(op->subject)) {
         conn_error(c, proto_error_text(PROTO_INVALID_SUBJECT));
         return;
@@ -297,6 +315,7 @@ void conn_subs_add(struct conn *c, const struct parser_op *op)
 void conn_subs_max(struct conn *c, const struct parser_op *op)
 {
     struct conn_sub *s = map_get(&c->by_sid, op->sid);
+    count_change(c);
     if (s != NULL) {
         s->sub.max_msgs = op->max;
         if (op->max == 0 || s->sub.sid_msgs >= op->max) sub_drop(c, s);

@@ -1,0 +1,83 @@
+/* many_subs_test.c - the subscriptions of one client come and go without a long loop iteration. */
+#include "tests/unit/broker/client/conn_world.h"
+
+#define SUBS 30000
+#define AT_ONCE 8192
+#define WATCHES 2000
+
+static struct router_stats stats_of(const struct fixture *f)
+{
+    struct router_stats stats;
+    router_stats(f->router, &stats);
+    return stats;
+}
+
+static void subscriptions_are_added_and_dropped_in_parts(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_sock *s = client(f, QUIET);
+    unsigned pauses = 0;
+    for (unsigned i = 0; i < SUBS; i++) {
+        char line[64];
+        size_t bytes = (size_t)snprintf(line, sizeof line, "SUB a.%u %u\r\n", i, i);
+        for (; !fake_feed(s, line, bytes, SIZE_MAX); pauses++)
+            fake_advance(&f->env, 20 * NS_PER_MS);
+    }
+    assert_int_equal(pauses, SUBS / AT_ONCE);
+    assert_int_equal(stats_of(f).subs, SUBS);
+    s->gone = true;
+    s->sock.events->closed(&s->sock, 0, false);
+    assert_in_range(stats_of(f).subs, SUBS - 2 * AT_ONCE, SUBS - 1);
+    assert_int_equal(f->listener->closed[0].subs, SUBS);
+    fake_advance(&f->env, 100 * NS_PER_MS);
+    assert_int_equal(stats_of(f).subs, 0);
+    assert_int_equal(f->listener->conn_count, 0);
+}
+
+static unsigned changes;
+
+static void count_change(struct router_watch *w)
+{
+    (void)w;
+    changes++;
+}
+
+static void a_wildcard_is_compared_with_the_watches_under_its_prefix(void **state)
+{
+    static const struct {
+        const char *line;
+        unsigned changes;
+    } rows[] = {{"SUB in.7.* 1\r\n", 1},  {"SUB in.7.x.> 2\r\n", 0},
+                {"SUB other.> 3\r\n", 0}, {"SUB in.none.* 4\r\n", 0},
+                {"SUB in.7.x 5\r\n", 1},  {"SUB in.*.x 6\r\n", WATCHES},
+                {"SUB *.7.x 7\r\n", 1}};
+    static struct router_watch watches[WATCHES];
+    static char subjects[WATCHES][16];
+    struct fixture *f = *state;
+    struct fake_sock *s = client(f, QUIET);
+    for (unsigned i = 0; i < WATCHES; i++) {
+        (void)snprintf(subjects[i], sizeof subjects[i], "in.%u.x", i);
+        watches[i] = (struct router_watch){.account = accounts_global(f->o.accounts),
+                                           .subject = text_of(subjects[i]),
+                                           .changed = count_change};
+        router_watch(f->router, &watches[i]);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
+        if (i == 5) assert_in_range(stats_of(f).watches_compared, 2, 100);
+        changes = 0;
+        feed(f, s, rows[i].line);
+        assert_int_equal(changes, rows[i].changes);
+    }
+    for (unsigned i = 0; i < WATCHES; i++)
+        router_unwatch(f->router, &watches[i]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(subscriptions_are_added_and_dropped_in_parts, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_wildcard_is_compared_with_the_watches_under_its_prefix,
+                                        setup, teardown)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
