@@ -16,6 +16,7 @@
 #define PART_SPAN 65536
 #define FEW_SUBJECTS 4096 /* Up to here, visiting all rows is as fast as any shortcut. */
 #define WALK_PAGES 64
+#define WIDE_ROWS 4096 /* It decides outcomes: changing it needs a new feature level. */
 
 /* Live messages of the place in [from, to]. */
 static uint64_t
@@ -163,6 +164,34 @@ int store_count_covers(struct store_stream *ss, struct filter_set filters, bool 
     return subject_walk_covers(ss, filters, patient);
 }
 
+static void ignore_row(void *ctx, const struct subject_row *row)
+{
+    (void)ctx;
+    (void)row;
+}
+
+/* Skipping would make the number of rows depend on the pages, which differ between replicas. */
+int store_count_rows(struct store_stream *ss, struct filter_set filters, bool patient)
+{
+    if (ss->subjects.count <= WIDE_ROWS) return 0;
+    int rc = store_count_covers(ss, filters, patient);
+    if (rc != E_NOTFOUND) return rc;
+    struct store_walk *walk = store_walk_new(filters.at, filters.count);
+    walk->skips = false;
+    walk->patient = patient;
+    do {
+        rc = subject_walk_on(walk, ss, 1, ignore_row, NULL);
+    } while (rc == E_AGAIN && walk->seen <= WIDE_ROWS);
+    if (walk->seen > WIDE_ROWS) rc = E_AGAIN;
+    store_walk_free(walk);
+    return rc;
+}
+
+bool store_count_wide(struct store_stream *ss, struct filter_set filters)
+{
+    return store_count_rows(ss, filters, false) != 0;
+}
+
 struct store_visit
 store_count_visit(struct store_stream *ss, stream_seq from, struct filter_set filters)
 {
@@ -262,6 +291,8 @@ store_count_deleted(struct store_stream *ss, void (*each)(void *ctx, stream_seq 
     stream_seq at = ss->first;
     struct place p;
     while (store_read_place(ss, at, &p)) {
+        if (p.first <= at && place_count(ss, &p, at, p.last) == p.last + 1 - at) at = p.last + 1;
+        ss->store->work.rows += p.last + 1 - (at > p.first ? at : p.first);
         for (stream_seq seq = at; seq <= p.last; seq++) {
             stream_seq live = store_read_live(ss, &p, seq);
             if (live == 0) break;

@@ -190,6 +190,13 @@ int store_prepare_count(struct store_stream *ss,
     return end(ss, count(ss, from, filters, p));
 }
 
+int store_prepare_wide(struct store_stream *ss, struct filter_set filters, struct store_prepare *p)
+{
+    begin(ss, p);
+    int rc = limited(p, store_count_rows(ss, filters, true), SEARCH_TRIES);
+    return end(ss, rc == E_BUSY ? rc : 0);
+}
+
 struct leaves {
     struct store_stream *ss;
     bool ready;

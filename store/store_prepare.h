@@ -40,6 +40,9 @@ NODISCARD int store_prepare_count(struct store_stream *ss,
                                   stream_seq from,
                                   struct filter_set filters,
                                   struct store_prepare *p);
+/* Prepares store_count_wide, and the rows of a count that is not wide. */
+NODISCARD int
+store_prepare_wide(struct store_stream *ss, struct filter_set filters, struct store_prepare *p);
 /* Prepares store_lasts and store_tally. */
 NODISCARD int
 store_prepare_lasts(struct store_stream *ss, struct filter_set filters, struct store_prepare *p);

@@ -14,6 +14,11 @@ struct store_tally store_tally(struct store_stream *ss, struct text filter);
 /* Copies the last sequence of each matching subject from a complete survey. Returns false if the
  * stream has none. The caller frees the set. */
 bool store_lasts(struct store_stream *ss, struct filter_set filters, struct seq_set *out);
+/* Sets *out to the newest match, or to 0, from a complete survey. Returns false if the stream has
+ * none. */
+bool store_last_surveyed(struct store_stream *ss, struct filter_set filters, stream_seq *out);
+/* Returns true if a count needs more rows than one command should walk. */
+bool store_count_wide(struct store_stream *ss, struct filter_set filters);
 /* Appends each matching subject as a text16, in the order of their last messages.
  * Errors: E_CORRUPT, E_IO. */
 NODISCARD int store_subject_names(struct store_stream *ss, struct text filter, struct writer *out);

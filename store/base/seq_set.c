@@ -207,6 +207,36 @@ stream_seq seq_set_next(const struct seq_set *s, stream_seq from)
     return 0;
 }
 
+/* A word's members are less than 64 apart, so each distance but the first is one byte. */
+static stream_seq put_word(uint64_t bits, stream_seq base, stream_seq last, struct writer *w)
+{
+    unsigned at = (unsigned)__builtin_ctzll(bits);
+    writer_varint(w, base + at - last);
+    bits &= bits - 1;
+    for (uint8_t *to = writer_room(w, (size_t)__builtin_popcountll(bits)); bits != 0;
+         bits &= bits - 1) {
+        unsigned next = (unsigned)__builtin_ctzll(bits);
+        *to++ = (uint8_t)(next - at);
+        at = next;
+    }
+    return base + at;
+}
+
+void seq_set_put_distances(const struct seq_set *s, struct writer *w)
+{
+    stream_seq last = 0;
+    for (size_t n = 0; n < s->chunk_count; n++) {
+        const struct seq_chunk *c = &s->chunks[n];
+        for (uint32_t i = 0; c->bits == NULL && i < c->count; i++) {
+            writer_varint(w, c->base + c->offsets[i] - last);
+            last = c->base + c->offsets[i];
+        }
+        for (uint64_t word = 0; c->bits != NULL && word < CHUNK_SPAN / 64; word++) {
+            if (c->bits[word] != 0) last = put_word(c->bits[word], c->base + word * 64, last, w);
+        }
+    }
+}
+
 uint64_t seq_set_rank(const struct seq_set *s, stream_seq seq)
 {
     size_t at = chunk_index(s, seq);

@@ -7,6 +7,7 @@
 #include <stddef.h>
 
 #include "store/base/units.h"
+#include "store/base/writer.h"
 
 struct seq_chunk;
 
@@ -32,5 +33,7 @@ static inline bool seq_set_has(const struct seq_set *s, stream_seq seq)
 {
     return seq != 0 && seq_set_next(s, seq) == seq;
 }
+/* Writes each member's distance from the one before, or from 0, as a varint. */
+void seq_set_put_distances(const struct seq_set *s, struct writer *w);
 /* Returns the number of members below seq. */
 uint64_t seq_set_rank(const struct seq_set *s, stream_seq seq);

@@ -89,6 +89,7 @@ bool subject_overlap(struct text a, struct text b)
 
 bool subject_subset(struct text a, struct text b)
 {
+    if (words_differ(a, b)) return false;
     struct tokens as = tokens_of(a), bs = tokens_of(b);
     for (;;) {
         struct token x = tokens_next(&as), y = tokens_next(&bs);

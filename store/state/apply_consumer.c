@@ -24,6 +24,11 @@ int apply_consumer_unique(struct apply *a,
                           const struct consumer_config *config,
                           const struct consumer *self)
 {
+    bool may_overlap = config->filter_count == 0;
+    for (size_t i = 0; i < config->filter_count && !may_overlap; i++)
+        may_overlap = audience_may_overlap(s, config->filters[i]);
+    if (!may_overlap) return 0;
+    a->state->work += s->consumers.count / 8;
     LIST_FOREACH (n, &s->consumer_list) {
         const struct consumer *other = CONTAINER_OF(n, struct consumer, in_stream);
         const struct consumer_config *theirs = &other->config;

@@ -287,7 +287,7 @@ static void consumer_follow(struct copy *c, bool recount)
     consumer_skip(k, c->source->seq);
     (void)consumer_settle_upto(k, c->source->seq);
     consumer_move_floor(k);
-    if (recount) apply_read(consumer_recount(k));
+    if (recount) apply_read(consumer_recount_unsurveyed(k, 1));
     apply_dirty_consumer(k);
     if (recount && c->from->config.retention == RETENTION_INTEREST) bulk_sweep_begin(c->from, 1);
 }

@@ -41,6 +41,13 @@ static void need_consumer(struct needs *n, struct stream *s, struct consumer_nee
     if (next_need(n)) tried(n, consumer_needs_prepare(&needs, s->store, n->position));
 }
 
+/* For consumer_recount_unsurveyed. */
+static void need_unsurveyed(struct needs *n, const struct consumer *c)
+{
+    struct filter_set filters = filter_set_of(c->config.filters, c->config.filter_count);
+    if (next_need(n)) tried(n, store_prepare_wide(c->stream->store, filters, n->position));
+}
+
 /* ---- removals ---- */
 
 /* The consumers' pages for the first messages of a span. */
@@ -121,10 +128,7 @@ static void need_count_part(struct needs *n, struct stream *s)
             return;
         }
         if (!consumer_counting(c)) continue;
-        struct store_span part = c->uncounted;
-        if (part.from < stream_counts(s).first) part.from = stream_counts(s).first;
-        if (part.to > part.from + store_count_part(s->store))
-            part.to = part.from + store_count_part(s->store);
+        struct store_span part = consumer_count_part(c);
         struct filter_set filters = filter_set_of(c->config.filters, c->config.filter_count);
         need_visit(n, s, (struct store_visit){part, filters, STORE_NEED_HEADS, UINT64_MAX});
         return;
@@ -267,6 +271,8 @@ static void copy_needs(struct needs *n, struct reader fields)
     const struct source_apply *source = &s->apply->sources[c.source];
     struct stream *origin = state_stream_by_id(n->state, source->origin);
     if (origin == NULL) return;
+    const struct consumer *named = source_consumer(source, origin);
+    if (named != NULL && named->ack_floor.sseq < source->seq) need_unsurveyed(n, named);
     struct store_visit visit = {
         .span = bulk_scan_span(origin, (struct store_span){source->seq + 1, UINT64_MAX}),
         .filters = filter_set_of(source->filters, source->filter_count),
@@ -285,7 +291,7 @@ static void restore_needs(struct needs *n, struct reader fields)
     if (s == NULL) return;
     LIST_FOREACH (node, &s->consumer_list) {
         const struct consumer *consumer = CONTAINER_OF(node, struct consumer, in_stream);
-        need_consumer(n, s, consumer_needs_reset(consumer, consumer->delivered.sseq + 1));
+        need_unsurveyed(n, consumer);
     }
 }
 

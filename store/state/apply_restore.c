@@ -330,7 +330,7 @@ static void settle_consumers(struct stream *s)
     LIST_FOREACH (n, &s->consumer_list) {
         struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
         consumer_settle_missing(c);
-        apply_read(consumer_recount(c));
+        apply_read(consumer_recount_unsurveyed(c, s->consumers.count));
         apply_dirty_consumer(c);
     }
 }

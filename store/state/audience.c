@@ -18,6 +18,7 @@ struct audience_shape {
 struct audience_bucket {
     uint64_t key;
     struct list seats;
+    size_t seat_count;
 };
 
 /* One filter of one consumer. */
@@ -87,6 +88,7 @@ static void seat_take(struct audience *a, struct audience_seat *seat, struct tex
         map_put_u64(&a->buckets, key, seat->bucket);
     }
     list_push_back(&seat->bucket->seats, &seat->node);
+    seat->bucket->seat_count++;
 }
 
 static void seat_leave(struct audience *a, struct audience_seat *seat)
@@ -94,7 +96,7 @@ static void seat_leave(struct audience *a, struct audience_seat *seat)
     struct audience_shape *row = shape_row(a, &seat->shape);
     if (--row->filters == 0) *row = a->shapes[--a->shape_count];
     list_remove(&seat->node);
-    if (list_empty(&seat->bucket->seats)) free(map_take_u64(&a->buckets, seat->bucket->key));
+    if (--seat->bucket->seat_count == 0) free(map_take_u64(&a->buckets, seat->bucket->key));
 }
 
 void audience_add(struct consumer *c)
@@ -149,6 +151,56 @@ static void bucket_gather(struct audience *a, const struct audience_bucket *buck
     }
 }
 
+/* Returns the filters of the audience's nth shape that may match the subject, or NULL. */
+static const struct audience_bucket *
+bucket_of(const struct audience *a, size_t nth, const struct tokens *subject)
+{
+    const struct audience_shape *shape = &a->shapes[nth];
+    unsigned count = subject->shape.tokens + subject->shape.rest;
+    if (shape->rest ? count <= shape->tokens : count != shape->tokens) return NULL;
+    return map_get_u64(&a->buckets, key_of(shape, subject));
+}
+
+size_t audience_size(const struct stream *s, struct text subject)
+{
+    const struct audience *a = &s->apply->audience;
+    struct tokens t;
+    size_t size = 0;
+    if (!audience_many(s)) return 0;
+    tokens_of(subject, false, &t);
+    for (size_t i = 0; i < a->shape_count; i++) {
+        const struct audience_bucket *bucket = bucket_of(a, i, &t);
+        if (bucket != NULL) size += bucket->seat_count;
+    }
+    return size;
+}
+
+/* The hash can decide only if the filter has a literal token wherever the shape has one. */
+static bool shape_may_overlap(const struct audience *a,
+                              const struct audience_shape *shape,
+                              const struct tokens *filter)
+{
+    const struct audience_shape *own = &filter->shape;
+    if (!own->rest && own->tokens < shape->tokens + shape->rest) return false;
+    if (!shape->rest && shape->tokens < own->tokens + own->rest) return false;
+    for (unsigned i = 0; i < shape->tokens; i++) {
+        bool wild = i >= own->tokens || (own->stars >> i & 1) != 0;
+        if (wild && (shape->stars >> i & 1) == 0) return true;
+    }
+    return map_get_u64(&a->buckets, key_of(shape, filter)) != NULL;
+}
+
+bool audience_may_overlap(const struct stream *s, struct text filter)
+{
+    const struct audience *a = &s->apply->audience;
+    struct tokens t;
+    tokens_of(filter, true, &t);
+    for (size_t i = 0; i < a->shape_count; i++) {
+        if (shape_may_overlap(a, &a->shapes[i], &t)) return true;
+    }
+    return false;
+}
+
 bool audience_find(struct stream *s, struct text subject)
 {
     struct audience *a = &s->apply->audience;
@@ -158,13 +210,10 @@ bool audience_find(struct stream *s, struct text subject)
     }
     struct tokens t;
     tokens_of(subject, false, &t);
-    unsigned count = t.shape.tokens + t.shape.rest;
     a->lookups++;
     a->found_count = 0;
     for (size_t i = 0; i < a->shape_count; i++) {
-        const struct audience_shape *shape = &a->shapes[i];
-        if (shape->rest ? count <= shape->tokens : count != shape->tokens) continue;
-        const struct audience_bucket *bucket = map_get_u64(&a->buckets, key_of(shape, &t));
+        const struct audience_bucket *bucket = bucket_of(a, i, &t);
         if (bucket != NULL) bucket_gather(a, bucket);
     }
     s->state->work += (a->shape_count + a->found_count) / 8;

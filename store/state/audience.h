@@ -26,6 +26,11 @@ void audience_remove(struct consumer *c);
 void audience_free(struct audience *a);
 /* Returns false if the stream has few consumers. */
 bool audience_many(const struct stream *s);
+/* Returns about how many consumers a message concerns, without visiting them; 0 if the stream
+ * has few. */
+size_t audience_size(const struct stream *s, struct text subject);
+/* Returns false if it is certain that no consumer's filters overlap this one. */
+bool audience_may_overlap(const struct stream *s, struct text filter);
 /* Fills `found` with at least the consumers that match; it is valid until the next call. Returns
  * false, and finds nothing, if the stream has few consumers. */
 bool audience_find(struct stream *s, struct text subject);

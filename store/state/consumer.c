@@ -18,9 +18,12 @@
 #include "store/state/latest.h"
 #include "store/state/level.h"
 #include "store/state/state.h"
+#include "store/store_prepare.h"
+#include "store/store_query.h"
 
 #define SCAN_MAX 1000 /* messages that one consumer_next looks at */
-/* These two decide outcomes: changing one needs a new feature level. */
+/* These three decide outcomes: changing one needs a new feature level. */
+#define LIST_FEW 64         /* A list of so many messages is always counted at once. */
 #define REVIVE_UNITS 8192   /* Of one piece. A message costs one, */
 #define REVIVE_GAP_UNITS 64 /* and at most this many if it is far from the previous one. */
 
@@ -126,8 +129,10 @@ static void place_last_per_subject(struct consumer *c, struct store_counts count
 
 static int last_match(struct consumer *c, stream_seq *best)
 {
+    struct filter_set filters = filter_set_of(c->config.filters, c->config.filter_count);
     int rc = 0;
     *best = 0;
+    if (store_last_surveyed(c->stream->store, filters, best)) return 0;
     for (size_t i = 0; i < c->config.filter_count && rc == 0; i++) {
         stream_seq seq = 0;
         rc = store_last_seq(c->stream->store, c->config.filters[i], &seq);
@@ -211,42 +216,101 @@ uint64_t consumer_pending_most(const struct consumer *c)
     return c->num_pending + listed + (more ? c->uncounted.to - c->uncounted.from : 0);
 }
 
+/* Returns true if a part that begins here is counted by the consumer's list. */
+static bool counts_list(const struct consumer *c, stream_seq from)
+{
+    return from <= c->resume && !counts_off(c);
+}
+
+struct store_span consumer_count_part(const struct consumer *c)
+{
+    struct store_span part = c->uncounted;
+    stream_seq first = store_stream_totals(c->stream->store).first;
+    if (part.from < first) part.from = first;
+    if (counts_list(c, part.from)) {
+        stream_seq next = latest_after(c->latest, part.from - 1);
+        part.from = next != 0 ? next : c->resume + 1;
+    }
+    stream_seq end = part.from + store_count_part(c->stream->store);
+    if (counts_list(c, part.from) && end > c->resume) end = c->resume + 1;
+    if (part.to > end) part.to = end;
+    return part;
+}
+
 int consumer_count_on(struct consumer *c)
 {
-    struct store_span *rest = &c->uncounted, part;
-    stream_seq first = store_stream_totals(c->stream->store).first;
-    uint64_t count;
+    uint64_t count = 0;
     if (latest_building(c->latest)) {
         list_on(c, LIST_PAGES);
         return 0;
     }
-    part.from = rest->from < first ? first : rest->from;
-    part.to = part.from + store_count_part(c->stream->store);
-    if (part.to > rest->to) part.to = rest->to;
-    int rc = store_count_span(c->stream->store, part, c->config.filters, c->config.filter_count,
-                              &count);
+    struct store_span part = consumer_count_part(c);
+    int rc = counts_list(c, part.from) ? latest_count(c->latest, part, filters_of(c), &count)
+                                       : store_count_span(c->stream->store, part, c->config.filters,
+                                                          c->config.filter_count, &count);
     if (rc != 0) return rc;
     c->num_pending += counts_off(c) ? -count : count;
-    rest->from = part.to;
+    c->uncounted.from = part.to;
     return 0;
+}
+
+static bool may_count_later(const struct consumer *c)
+{
+    return c->local || state_level(c->stream->state) >= LEVEL_COUNTED_LATER;
+}
+
+static uint64_t copies_of(const struct consumer *c)
+{
+    return c->latest == NULL ? 0 : c->latest->copies.count;
+}
+
+/* Leaves all messages to consumer_count_on. The span ends after live_from, for counts_off. */
+static int count_later(struct consumer *c)
+{
+    stream_seq last = store_stream_totals(c->stream->store).last;
+    stream_seq from = latest_after(c->latest, c->delivered.sseq);
+    if (from == 0) from = live_from(c);
+    c->idle_upto = 0;
+    c->num_pending = copies_of(c);
+    c->uncounted = (struct store_span){from, (last > live_from(c) ? last : live_from(c)) + 1};
+    if (from > last) c->uncounted = (struct store_span){0};
+    return 0;
+}
+
+/* `most` is the longest span whose messages may be read now. */
+static int recount(struct consumer *c, uint64_t most)
+{
+    struct store_span list = {latest_after(c->latest, 0), c->resume + 1};
+    uint64_t listed = 0;
+    if (may_count_later(c) && latest_left(c->latest) > LIST_FEW && list.to - list.from > most)
+        return count_later(c);
+    c->idle_upto = 0;
+    int rc = store_count_some(c->stream->store, live_from(c), c->config.filters,
+                              c->config.filter_count, most, &c->num_pending, &c->uncounted);
+    if (rc == 0 && list.from != 0) rc = latest_count(c->latest, list, filters_of(c), &listed);
+    c->num_pending += listed + copies_of(c);
+    return rc;
 }
 
 int consumer_recount(struct consumer *c)
 {
-    struct store_cursor cursor = {0};
     bool parts = c->local || state_level(c->stream->state) >= LEVEL_COUNTED_IN_PARTS;
-    uint64_t most = parts ? store_count_part(c->stream->store) : UINT64_MAX;
-    int rc = store_count_some(c->stream->store, live_from(c), c->config.filters,
-                              c->config.filter_count, most, &c->num_pending, &c->uncounted);
-    for (stream_seq seq = latest_after(c->latest, 0); rc == 0 && seq != 0;
-         seq = latest_after(c->latest, seq)) {
-        struct store_msg m;
-        rc = latest_get(c->latest, seq, &cursor, &c->lent, &m);
-        if (rc == 0 && consumer_matches(c, m.subject)) c->num_pending++;
-        if (rc == E_NOTFOUND) rc = 0;
-    }
-    store_cursor_close(&cursor);
-    return rc;
+    return recount(c, parts ? store_count_part(c->stream->store) : UINT64_MAX);
+}
+
+int consumer_recount_unsurveyed(struct consumer *c, size_t consumers)
+{
+    if (!may_count_later(c)) return consumer_recount(c);
+    if (store_count_wide(c->stream->store, filters_of(c))) return count_later(c);
+    return recount(c, store_count_part(c->stream->store) / consumers);
+}
+
+/* A request that a peer has passed on can't wait for a survey. */
+static bool count_unprepared(const struct consumer *c)
+{
+    struct filter_set filters = filter_set_of(c->config.filters, c->config.filter_count);
+    struct store_prepare p = {0};
+    return c->local && store_prepare_count(c->stream->store, 0, filters, &p) != 0;
 }
 
 /* ---- back or on to another place ---- */
@@ -321,7 +385,7 @@ int consumer_reset(struct consumer *c, stream_seq seq, const char **why)
     pending_clear(&c->pending);
     pending_clear(&c->given_up);
     c->revive_from = 0;
-    return consumer_recount(c);
+    return count_unprepared(c) ? count_later(c) : consumer_recount(c);
 }
 
 /* ---- another config ---- */
@@ -584,7 +648,9 @@ bool consumer_needs_subject(const struct consumer *c, stream_seq sseq)
 
 bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject)
 {
-    if (sseq <= c->delivered.sseq || !consumer_matches(c, subject)) return false;
+    if (sseq <= c->delivered.sseq || uncounted(c, sseq) || !consumer_matches(c, subject))
+        return false;
+    if (c->num_pending == 0 && !consumer_counting(c)) c->idle_upto = sseq - 1;
     c->num_pending++;
     return true;
 }
@@ -603,8 +669,12 @@ bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject)
         latest_removed(c->latest, sseq);
         return false;
     }
-    if (latest_copied(c->latest, sseq)) return false;
     bool open = uncounted(c, sseq);
+    if (latest_copied(c->latest, sseq)) {
+        c->num_pending += open && !counts_off(c); /* Its part will not find it. */
+        return false;
+    }
+    if (c->latest != NULL) c->latest->written_off = sseq;
     if (open && !counts_off(c)) return false;
     if (open && consumer_matches(c, subject)) c->num_pending--;
     if (sseq <= c->delivered.sseq) return consumer_settle(c, sseq) || open;

@@ -17,6 +17,9 @@
  * consumer that moves redelivers at once, positions skip purged messages, and an account's
  * max_consumers applies to each stream. */
 #define LEVEL_CONSUMERS 4
+/* From this level on, a long last_per_subject list and the counts that have no survey are counted
+ * in parts. */
+#define LEVEL_COUNTED_LATER 4
 
 enum deliver_policy {
     DELIVER_ALL,
@@ -77,6 +80,9 @@ struct consumer {
     uint64_t heard;       /* audience.c's */
     uint16_t refiltered;  /* times that its filters changed, see consumer_stand */
     uint64_t num_pending; /* matching, not delivered for the first time */
+    /* None of those lies at or below this sequence. It saves the leader a search, and is no part of
+     * the state: it is 0 after a restart. */
+    stream_seq idle_upto;
     /* In a long stream it is counted part by part: what matches here is missing in it or, where this lies
      * before all that it counts, is too much. Until nothing is left, nothing is delivered for the
      * first time. */
@@ -162,6 +168,8 @@ NODISCARD int consumer_configure(struct consumer *c, struct consumer_config *to)
 NODISCARD int consumer_place(struct consumer *c);
 /* Counts num_pending anew: after its filters changed. E_CORRUPT: as above. */
 NODISCARD int consumer_recount(struct consumer *c);
+/* The same for a command that no survey precedes, and that counts so many consumers. */
+NODISCARD int consumer_recount_unsurveyed(struct consumer *c, size_t consumers);
 static inline bool consumer_counting(const struct consumer *c)
 {
     return latest_building(c->latest) || c->uncounted.from < c->uncounted.to;
@@ -170,6 +178,8 @@ static inline bool consumer_counting(const struct consumer *c)
 uint64_t consumer_pending_most(const struct consumer *c);
 /* The next part of it, as much as a turn of the loop may take. E_CORRUPT: as above. */
 NODISCARD int consumer_count_on(struct consumer *c);
+/* Returns the sequences that the next consumer_count_on examines. */
+struct store_span consumer_count_part(const struct consumer *c);
 /* It goes on with this sequence, or, with 0, behind what is acked; its own sequences count anew.
  * E_INVAL: its start policy doesn't allow it, *why says so; E_CORRUPT: as above. */
 NODISCARD int consumer_reset(struct consumer *c, stream_seq seq, const char **why);

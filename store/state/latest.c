@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "store/base/err.h"
 #include "store/base/writer.h"
 #include "store/store_query.h"
 
 #define COPY_OVERHEAD_BYTES 64 /* Of the allocator and the map. */
+#define PASS_SINGLY_MAX 4096   /* Over a longer distance, comparing two ranks is faster. */
 
 /* The start of a copy's chunk. Subject, header and body follow. */
 struct copy {
@@ -65,7 +67,8 @@ static void removing(struct store_watch *watch, stream_seq seq)
     struct store_cursor cursor = {0};
     struct store_subject row;
     struct store_msg m;
-    if (seq > l->upto || !store_charge_fits(l->store, COPY_OVERHEAD_BYTES)) return;
+    if (seq > l->upto || seq == l->written_off) return;
+    if (!store_charge_fits(l->store, COPY_OVERHEAD_BYTES)) return;
     if (!latest_building(l) && latest_after(l, seq - 1) != seq) return;
     bool replaced = store_get(l->ss, seq, &cursor, &m) == 0 &&
                     store_subject_get(l->ss, m.subject, &row) == 0 && row.last > l->upto;
@@ -193,9 +196,38 @@ int latest_get(struct latest *l,
     return 0;
 }
 
+uint64_t latest_left(const struct latest *l)
+{
+    return l == NULL || l->next == 0 ? 0 : l->seqs.count - seq_set_rank(&l->seqs, l->next);
+}
+
+int latest_count(const struct latest *l,
+                 struct store_span span,
+                 struct filter_set filters,
+                 uint64_t *out)
+{
+    struct store_cursor cursor = {0};
+    struct store_head m;
+    int rc = 0;
+    *out = 0;
+    for (stream_seq seq = latest_after(l, span.from - 1); rc == 0 && seq != 0 && seq < span.to;
+         seq = latest_after(l, seq)) {
+        struct store_span one = {seq, seq + 1};
+        rc = store_next_in(l->ss, &one, &filters, &cursor, &m);
+        *out += rc == 0;
+        if (rc == E_NOTFOUND) rc = 0;
+    }
+    store_cursor_close(&cursor);
+    return rc;
+}
+
 uint64_t latest_pass(struct latest *l, stream_seq seq)
 {
     uint64_t count = 0;
+    if (l->next != 0 && seq > l->next + PASS_SINGLY_MAX) {
+        count = seq_set_rank(&l->seqs, seq) - seq_set_rank(&l->seqs, l->next);
+        l->next = seq_set_next(&l->seqs, seq);
+    }
     for (; l->next != 0 && l->next <= seq; count++)
         l->next = seq_set_next(&l->seqs, l->next + 1);
     return count;

@@ -28,7 +28,8 @@ struct latest {
     struct store_watch watch;
     struct map copies; /* By sequence. */
     uint64_t copy_bytes;
-    stream_seq copy_first; /* No copy has a lower sequence. */
+    stream_seq copy_first;  /* No copy has a lower sequence. */
+    stream_seq written_off; /* The consumer no longer counts this message, so it gets no copy. */
 };
 
 /* Returns an empty, complete list for latest_add. */
@@ -61,5 +62,13 @@ NODISCARD int latest_get(struct latest *l,
 bool latest_copied(const struct latest *l, stream_seq seq);
 /* Frees the copies up to seq, and returns their number. l may be NULL. */
 uint64_t latest_drop_copies(struct latest *l, stream_seq seq);
+/* Returns the number of listed sequences that weren't passed. l may be NULL. */
+uint64_t latest_left(const struct latest *l);
+/* Counts those of them in the span whose messages are in the stream and match. Copies don't count.
+ * l may be NULL. Errors: E_CORRUPT, E_IO. */
+NODISCARD int latest_count(const struct latest *l,
+                           struct store_span span,
+                           struct filter_set filters,
+                           uint64_t *out);
 /* Passes the sequences up to seq, and returns their number. */
 uint64_t latest_pass(struct latest *l, stream_seq seq);

@@ -290,11 +290,8 @@ static void save_list(struct save *v, struct consumer *c)
 {
     if ((c->list_saved && !c->list_changed) || c->latest == NULL) return;
     struct writer *w = begin(v);
-    stream_seq last = 0;
     writer_u32(w, (uint32_t)c->latest->seqs.count);
-    for (stream_seq seq; (seq = seq_set_next(&c->latest->seqs, last + 1)) != 0; last = seq) {
-        writer_varint(w, seq - last);
-    }
+    seq_set_put_distances(&c->latest->seqs, w);
     put(v, key_consumer('l', c));
     c->list_saved = true;
     c->list_changed = false;

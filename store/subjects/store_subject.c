@@ -108,6 +108,14 @@ bool store_lasts(struct store_stream *ss, struct filter_set filters, struct seq_
     return true;
 }
 
+bool store_last_surveyed(struct store_stream *ss, struct filter_set filters, stream_seq *out)
+{
+    const struct row_survey *v = row_survey_find(ss, filters.at, filters.count);
+    if (v == NULL || v->walk != NULL) return false;
+    *out = seq_set_last(&v->lasts);
+    return true;
+}
+
 struct names {
     struct named {
         stream_seq last;

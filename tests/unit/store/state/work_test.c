@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/state/backup.h"
 #include "store/state/level.h"
 
 #define SMALL 5000
@@ -34,15 +35,20 @@ static void apply(struct writer *commands)
 }
 
 /* Proposes the parts of a survey, as broker/js/api/api_prepare.c does. */
-static void survey(struct stream *s, const char *filter)
+static void survey_all(struct stream *s, const struct text *filters, size_t count)
 {
-    struct text text = text_of(filter);
     do {
         struct writer commands;
         writer_init(&commands, 0);
-        entry_put_survey(&commands, &(struct command_survey){s->id, &text, 1});
+        entry_put_survey(&commands, &(struct command_survey){s->id, filters, count});
         apply(&commands);
     } while (w.result.rest.from != 0);
+}
+
+static void survey(struct stream *s, const char *filter)
+{
+    struct text text = text_of(filter);
+    survey_all(s, &text, 1);
 }
 
 static void update(const char *members)
@@ -140,6 +146,45 @@ static void create_wide(struct stream *s, const struct request *r)
         note_entry();
     }
     assert_int_equal(c->num_pending * 100 / stream_counts(s).msgs, r->flags);
+}
+
+static void create_last_of_several(struct stream *s, const struct request *r)
+{
+    const struct text filters[] = {TEXT("s.*.1"), TEXT("s.*.x"), TEXT("s.*.y")};
+    survey_all(s, filters, ARRAY_COUNT(filters));
+    most = 0; /* A part of the survey is longer with several filters. */
+    assert_int_equal(add_consumer(s, "c", r->text)->delivered.sseq, 1);
+}
+
+/* Restores a stream with the same subjects, and the consumers of a wide and of a narrow filter. */
+static void restore(struct stream *s, const struct request *r)
+{
+    static const char config[] = "{\"name\":\"R\"}";
+    const struct consumer *narrow = add_consumer(s, "narrow", "\"filter_subject\":\"s.g7.*\"");
+    survey(s, "*.*.*");
+    const struct consumer *wide = add_consumer(s, "wide", r->text);
+    struct writer records;
+    writer_init(&records, 0);
+    for (stream_seq seq = 2; seq <= stream_counts(s).last; seq += 2) {
+        char subject[40];
+        snprintf(subject, sizeof subject, "s.g%u.%u", (unsigned)(seq - 1) / 20, (unsigned)seq - 1);
+        struct store_msg m = {.seq = seq, .time_ns = w.now_ns, .subject = text_of(subject)};
+        backup_put_message(&records, &m);
+    }
+    backup_put_consumer(&records, narrow);
+    backup_put_consumer(&records, wide);
+    assert_int_equal(state_world_restore(&w, RESTORE_BEGIN, 0, config, TEXT("")), JS_OK);
+    struct stream *copy = w.result.stream;
+    assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, copy->id, "", writer_all(&records)),
+                     JS_OK);
+    writer_free(&records);
+    seen = state_work(w.state);
+    assert_int_equal(state_world_restore(&w, RESTORE_FINISH, copy->id, config, TEXT("")), JS_OK);
+    note_entry();
+    assert_int_equal(stream_consumer(copy, TEXT("narrow"))->num_pending, 10);
+    while (state_world_expire(&w, copy, 4096) != 0)
+        seen = state_work(w.state); /* A part of a count is as long as the larger stream. */
+    assert_int_equal(stream_consumer(copy, TEXT("wide"))->num_pending, wide->num_pending);
 }
 
 static void mirror(struct stream *s, const struct request *r)
@@ -294,6 +339,9 @@ static const struct request requests[] = {
      100},
     {"consume from a time", create_wide,
      "\"deliver_policy\":\"by_start_time\",\"opt_start_time\":\"2001-01-01T00:00:00Z\"", 50, 100},
+    {"consume the last of wide filters", create_last_of_several,
+     "\"filter_subjects\":[\"s.*.1\",\"s.*.x\",\"s.*.y\"],\"deliver_policy\":\"last\"", 0, 100},
+    {"restore consumers", restore, "\"filter_subject\":\"*.*.*\"", 0, 100},
     {"mirror a subject", mirror, "\"filter_subject\":\"s.hot\"", 50, 100},
     {"delete consumers", leave, "\"ack_policy\":\"explicit\",\"filter_subject\":\"s.hot\"", 0, 50},
     {"ack all", ack_all, "\"ack_policy\":\"all\"", 0, 0},
