@@ -274,12 +274,6 @@ static void on_pressure(void *ctx, bool hold)
     listener_hold(b->listener, hold);
 }
 
-static void on_crowding(void *ctx, const struct message *m)
-{
-    (void)ctx;
-    conn_crowding(m->from, m->subject.bytes + m->header.bytes + m->body.bytes);
-}
-
 static uint64_t on_request_info(void *ctx, const struct message *m, bool share, struct writer *w)
 {
     struct broker *b = ctx;
@@ -371,7 +365,9 @@ static void open_engine(struct broker *b)
                                 .long_acks = o->js_long_acks,
                                 .client_info = on_request_info,
                                 .pressure = on_pressure,
-                                .crowding = on_crowding,
+                                .crowding = conn_crowding,
+                                .suspend = conn_suspend,
+                                .resume = conn_continue,
                                 .allowed = on_allowed,
                                 .write_replicas = on_replicas,
                                 .ctx = b};

@@ -49,6 +49,9 @@
 #include "store/state/audience.h"
 #include "store/state/level.h"
 
+#define TURN_WORK 65536 /* For the consumers of one list in one loop iteration: about 5 ms. */
+#define CONSUMER_WORK 16
+
 /* ---- clock ---- */
 
 static void on_entry(void *ctx)
@@ -65,8 +68,8 @@ static void more_timer(struct env_timer *t)
 {
     struct engine *e = CONTAINER_OF(t, struct engine, more);
     e->more_armed = false;
-    e->more_reads = true;
-    list_splice(&e->dirty_consumers, &e->again);
+    e->more_reads = e->more_consumers = true;
+    list_splice(&e->resumed, &e->again);
     engine_wake(e);
 }
 
@@ -76,12 +79,41 @@ static void turn_streams(struct engine *e)
     while ((at = list_pop_front(&e->dirty_streams)) != NULL) {
         struct js_stream *js = CONTAINER_OF(at, struct js_stream, dirty);
         if (js->stream->config.allow_msg_schedules) schedule_arm(js);
-        LIST_FOREACH_SAFE (n, next, &js->consumers) {
+        LIST_FOREACH (n, &js->consumers) {
             struct js_consumer *jc = CONTAINER_OF(n, struct js_consumer, in_stream);
-            if (jc->consumer->num_pending != 0 || deliver_again(jc) || jc->leader.scan)
-                deliver_turn(jc);
+            bool due = jc->consumer->num_pending != 0 || deliver_again(jc) || jc->leader.scan;
+            if (due && !list_linked(&jc->dirty)) list_push_back(&e->dirty_consumers, &jc->dirty);
         }
     }
+}
+
+static uint64_t turn_work(const struct engine *e)
+{
+    return state_work(e->o.state) + e->sent_work;
+}
+
+/* Serves the consumers at the front of the list, as many as fit into a loop iteration. */
+static void turn_consumers(struct engine *e, struct list *due)
+{
+    if (list_empty(due)) return;
+    for (uint64_t until = turn_work(e) + TURN_WORK; !list_empty(due) && turn_work(e) < until;) {
+        struct js_consumer *jc = CONTAINER_OF(list_pop_front(due), struct js_consumer, dirty);
+        if (jc->leader.elected) advisory_cluster_consumer(jc);
+        jc->leader.elected = false;
+        e->sent_work += CONSUMER_WORK;
+        deliver_turn(jc);
+    }
+    if (!list_empty(due)) engine_more(e);
+}
+
+/* A consumer that has just become due doesn't wait behind thousands that have a backlog. */
+static void turn_deliveries(struct engine *e)
+{
+    bool more = e->more_consumers;
+    e->more_consumers = false;
+    turn_consumers(e, &e->dirty_consumers);
+    list_splice(&e->again, &e->dirty_consumers);
+    if (more) turn_consumers(e, &e->resumed);
 }
 
 static void engine_turn(struct env_defer *d)
@@ -92,12 +124,7 @@ static void engine_turn(struct env_defer *d)
     while ((at = list_pop_front(&e->dirty_acks)) != NULL)
         ack_flush(CONTAINER_OF(at, struct js_consumer, in_acks));
     turn_streams(e);
-    while ((at = list_pop_front(&e->dirty_consumers)) != NULL) {
-        struct js_consumer *jc = CONTAINER_OF(at, struct js_consumer, dirty);
-        if (jc->leader.elected) advisory_cluster_consumer(jc);
-        jc->leader.elected = false;
-        deliver_turn(jc);
-    }
+    turn_deliveries(e);
     copy_turn(e);
     /* Not in the timer: one that is started anew from there runs again before any socket is read. */
     if (e->more_reads) engine_read_more(e);
@@ -261,7 +288,7 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     struct js_stream *js = s->engine;
     if (e->leads) e->expiry_dirty = true;
     if (js->copied) copy_wake(e);
-    if (e->pressed || e->crowded) engine_wake(e);
+    if (e->pressed || e->crowded || e->fanout != 0) engine_wake(e);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);
     if (e->expiry_dirty) engine_wake(e);
 }
@@ -434,6 +461,7 @@ struct engine *engine_new(const struct engine_options *o)
                             &e->readers,    &e->rounds,   &e->ordered,       &e->copying};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
+    list_init(&e->resumed);
     list_init(&e->rescue.origins);
     list_init(&e->rescue.orphans);
     writer_init(&e->ack_writer, 256);

@@ -67,6 +67,7 @@ struct api_call {
         char name[24];
         struct command_purge purge; /* its filter lies in json */
         uint64_t purged;
+        stream_seq reset_seq; /* 0 unless the request has reset a consumer. */
         uint64_t prepared; /* Streams of a list whose info needs no disk. */
         bool hurried;  /* Its client will not wait much longer. */
         bool surveyed; /* Every node has done the survey that its command needs. */

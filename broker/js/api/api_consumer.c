@@ -25,6 +25,7 @@
 
 #define CONSUMER_NAMES_PAGE 1024
 #define CONSUMER_LIST_PAGE 256
+#define CONSUMER_SORT_BYTES 256 /* Sorting a name takes as long as sending so many bytes. */
 #define CONSUMER_NAME_CHARS 8
 #define CONSUMER_SURVEY_NS (4 * NS_PER_S) /* Clients wait 5 s for an answer. */
 
@@ -82,6 +83,7 @@ static void consumer_answer(struct api_call *c, struct consumer *consumer)
     }
     api_begin(c, &a);
     js_info_consumer_members(c->engine, consumer, &a.j);
+    if (c->keep.reset_seq != 0) json_out_u64(&a.j, "reset_seq", c->keep.reset_seq);
     api_end(c, &a);
 }
 
@@ -415,6 +417,7 @@ static void consumer_pages(struct api_call *c, uint64_t limit, bool names)
     size_t count;
     if (!api_decode(c, &consumer_page_table, &page)) return;
     struct consumer **all = consumers_sorted(c->stream, &count);
+    c->engine->worked += CONSUMER_SORT_BYTES * count;
     api_begin(c, &a);
     uint64_t offset = api_page(&a, count, page.offset, limit);
     json_out_array(&a.j, "consumers");
@@ -516,11 +519,8 @@ static const struct json_in_table consumer_reset_table =
 
 static void consumer_was_reset(struct api_call *c, const struct apply_result *r)
 {
-    struct api_answer a;
-    api_begin(c, &a);
-    js_info_consumer_members(c->engine, r->consumer, &a.j);
-    json_out_u64(&a.j, "reset_seq", r->seq);
-    api_end(c, &a);
+    c->keep.reset_seq = r->seq;
+    consumer_answer(c, r->consumer);
 }
 
 /* No body is fine, but what isn't understood must not move anything. */
@@ -531,21 +531,29 @@ static int reset_decode(struct api_call *c, struct consumer_reset_body *b, struc
     return body.bytes == 0 ? 0 : json_in_decode(&c->json, body, &consumer_reset_table, b, r);
 }
 
+/* Returns false, and sets *why, if the consumer can't go there. */
+static bool reset_local(struct consumer *consumer, stream_seq seq, const char **why)
+{
+    *why = "its stream can't be read";
+    if (consumer_reset(consumer, seq, why) != 0) return false;
+    ((struct js_consumer *)consumer->engine)->leader.position = 0;
+    engine_consumer_dirty(consumer->engine);
+    return true;
+}
+
 void api_consumer_reset_local(struct api_call *c, struct api_answer *a)
 {
     struct consumer_reset_body b = {0};
     struct json_in_result result;
-    const char *why = "its stream can't be read";
+    const char *why = NULL;
     if (reset_decode(c, &b, &result) != 0) {
         api_error(&a->j, JS_INVALID_JSON, result.error);
         return;
     }
-    if (consumer_reset(c->consumer, b.seq, &why) != 0) {
+    if (!reset_local(c->consumer, b.seq, &why)) {
         api_error(&a->j, JS_CONSUMER_INVALID_RESET, why);
         return;
     }
-    ((struct js_consumer *)c->consumer->engine)->leader.position = 0;
-    engine_consumer_dirty(c->consumer->engine);
     js_info_consumer_members(c->engine, c->consumer, &a->j);
     json_out_u64(&a->j, "reset_seq", c->consumer->delivered.sseq + 1);
 }
@@ -560,11 +568,14 @@ void api_consumer_reset(struct api_call *c)
     }
     struct consumer_needs needs = consumer_needs_reset(c->consumer, b.seq);
     if (c->consumer->local) {
-        struct api_answer a;
+        const char *why = NULL;
         if (!api_prepare_local(&c->read, c->stream, &needs)) return;
-        api_begin(c, &a);
-        api_consumer_reset_local(c, &a);
-        api_end(c, &a);
+        if (!reset_local(c->consumer, b.seq, &why)) {
+            api_fail(c, JS_CONSUMER_INVALID_RESET, why);
+            return;
+        }
+        c->keep.reset_seq = c->consumer->delivered.sseq + 1;
+        consumer_answer(c, c->consumer);
         return;
     }
     if (!api_prepare_shared(c, &needs)) return;

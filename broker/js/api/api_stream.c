@@ -357,5 +357,7 @@ void api_stream_purge(struct api_call *c)
     struct consumer_needs needs = {.counts = !purge_takes_all(&c->keep.purge),
                                    .lists = true,
                                    .filters = filter_set_of(&b.filter, 1)};
+    const struct js_stream *js = c->stream->engine;
+    if (!api_alone(c, c->stream->consumers.count + js->locals.count)) return;
     if (api_prepare_shared(c, &needs)) stream_purge_propose(c);
 }

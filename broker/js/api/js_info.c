@@ -117,11 +117,8 @@ bool js_info_subjects(struct js_info_subjects *i,
 
 static uint64_t info_consumers(const struct stream *s)
 {
-    uint64_t n = s->consumers.count;
-    LIST_FOREACH (each, &s->locals) {
-        n++;
-    }
-    return n;
+    const struct js_stream *js = s->engine;
+    return s->consumers.count + (js == NULL ? 0 : js->locals.count);
 }
 
 static void info_state(struct stream *s, struct json_out *j, const struct js_info_state *how)

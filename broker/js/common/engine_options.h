@@ -28,8 +28,11 @@ struct engine_options {
     } limits;
     /* Hold all publishers back (true), or let all go, also those that `crowding` has held. */
     void (*pressure)(void *ctx, bool hold);
-    /* This message joins a long queue for the log. Its client may be held if it sends many. */
-    void (*crowding)(void *ctx, const struct message *m);
+    /* The client adds so many bytes to a long queue for the log. It may be held if they are many. */
+    void (*crowding)(struct conn *from, size_t bytes);
+    /* Stop and continue reading from one client, as conn_suspend and conn_continue. May be NULL. */
+    bool (*suspend)(struct conn **holder);
+    void (*resume)(struct conn *from);
     /* May this client publish there (or, hears, subscribe)? Asked of subjects that a message names
      * beside its own. NULL: anybody may. */
     bool (*allowed)(void *ctx, const struct conn *from, struct text subject, bool hears);

@@ -17,12 +17,6 @@ struct read_batch {
     struct list reads, consumers;
 };
 
-static void read_more_arm(struct engine *e)
-{
-    if (!e->more_armed) env_timer_start(&e->more, 0);
-    e->more_armed = true;
-}
-
 static void read_ready(struct engine *e, struct js_read *r)
 {
     struct js_account *ja = r->account;
@@ -43,7 +37,7 @@ void engine_read_more(struct engine *e)
         e->worked += READ_BYTES;
         r->done(r);
     }
-    if (!list_empty(&e->readers)) read_more_arm(e);
+    if (!list_empty(&e->readers)) engine_more(e);
 }
 
 static void read_batch_done(struct read_index *r)
@@ -107,7 +101,7 @@ void engine_read_later(struct engine *e, struct js_read *r)
 {
     e->worked += JS_TURN_BYTES;
     read_ready(e, r);
-    read_more_arm(e);
+    engine_more(e);
 }
 
 bool engine_read_alone(struct js_read *r, enum js_alone kind)
@@ -128,7 +122,7 @@ void engine_read_alone_end(struct js_read *r)
         t->read = next == NULL ? NULL : CONTAINER_OF(next, struct js_read, node);
         if (next == NULL) continue;
         read_ready(ja->engine, t->read);
-        read_more_arm(ja->engine);
+        engine_more(ja->engine);
     }
 }
 

@@ -255,6 +255,11 @@ struct engine {
     uint64_t ahead_epoch;
     bool ahead_known;  /* how many publishes are proposed and not applied */
     struct list again; /* consumers that ran out of their budget: next turn */
+    struct list resumed;   /* Those of `again` whose turn has come, the longest waiting first. */
+    bool more_consumers;   /* `resumed` is served in this loop iteration. */
+    uint64_t sent_work;    /* Of deliveries so far, in the units of state_work. */
+    uint64_t fanout;       /* Consumers that the messages in the queue for the log concern. */
+    uint64_t queued_bytes; /* The length of that queue when pressure.c last saw it. */
     bool crowded;  /* Busy publishers are held (pressure.c). */
     unsigned crowded_ticks; /* Since the queue for the log was last short. */
     bool started, leads, pressed, more_armed, expiry_dirty;

@@ -68,6 +68,11 @@ void engine_consumer_later(struct js_consumer *jc)
     struct engine *e = jc->engine;
     if (list_linked(&jc->dirty)) return;
     list_push_back(&e->again, &jc->dirty);
+    engine_more(e);
+}
+
+void engine_more(struct engine *e)
+{
     if (!e->more_armed) env_timer_start(&e->more, 0);
     e->more_armed = true;
 }

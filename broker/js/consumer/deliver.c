@@ -36,6 +36,9 @@
 #include "store/state/level.h"
 #include "store/state/retention.h"
 
+#define SEND_WORK 8 /* Sending a message costs as much as examining so many. */
+#define SEND_BYTES_PER_WORK 256
+
 /* ---- what there is ---- */
 
 /* While a stream is restored nothing leaves it: what is acked then, a work queue would keep. */
@@ -73,7 +76,9 @@ bool deliver_again(const struct js_consumer *jc)
 static int deliver_next(struct js_consumer *jc, struct store_msg *m)
 {
     stream_seq scanned = 0;
-    int rc = consumer_next(jc->consumer, jc->leader.position, &jc->cursor, &scanned, m);
+    stream_seq after = jc->leader.position;
+    if (after < jc->consumer->idle_upto) after = jc->consumer->idle_upto;
+    int rc = consumer_next(jc->consumer, after, &jc->cursor, &scanned, m);
     if (rc == E_AGAIN) {
         jc->leader.position = scanned;
         engine_consumer_later(jc);
@@ -386,6 +391,7 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
     char pin[JS_PIN_BYTES + 1];
     if (p != NULL) to.pin = deliver_pin(jc, p, pin);
     (void)deliver_send(jc, &m, &it, &to, &bytes);
+    jc->engine->sent_work += SEND_WORK + (uint64_t)bytes / SEND_BYTES_PER_WORK;
     slot->bytes += slot->bytes_max == INT64_MAX ? bytes : 0;
     if (p != NULL) {
         pull_queue_picked(slot->waiting, 1, bytes);

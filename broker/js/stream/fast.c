@@ -15,6 +15,7 @@
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
+#include "store/state/audience.h"
 
 #define FAST_ID_BYTES 64
 #define FAST_FLOW 10       /* when the client names none */
@@ -481,5 +482,5 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
         fast_ping(b, place.seq);
     else
         fast_take(b, m, h, &place);
-    pressure_published(e, m);
+    pressure_published(e, m, audience_size(js->stream, m->subject));
 }

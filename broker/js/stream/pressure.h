@@ -5,13 +5,15 @@
  * much; their surplus stays in their sockets, and other clients pass it. If the queue stays long
  * all the same, as without a leader or when a mirror fills it, the node reads on after two seconds
  * at most. At JS_PRESSURE_BYTES it holds every publisher.
- * Thread: loop. */
+ *
+ * A message also counts for the consumers that apply must tell of it, since thousands of them make
+ * a small message as slow as a large one. Thread: loop. */
 #pragma once
 
 #include "broker/js/common/js.h"
 
-/* Call after proposing a client's message. */
-void pressure_published(struct engine *e, const struct message *m);
+/* Call after proposing a client's message for so many consumers (audience_size). */
+void pressure_published(struct engine *e, const struct message *m, size_t consumers);
 /* Call when the bytes that wait may have changed. */
 void pressure_update(struct engine *e);
 void pressure_tick(struct engine *e);

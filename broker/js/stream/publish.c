@@ -20,8 +20,10 @@
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
+#include "broker/js/stream/publish_survey.h"
 #include "broker/js/stream/schedule.h"
 #include "store/base/json_out.h"
+#include "store/state/audience.h"
 #include "store/state/counter.h"
 #include "store/state/header.h"
 
@@ -347,8 +349,10 @@ publish_propose(struct js_stream *js, const struct message *m, const struct publ
     struct writer scratch = {0};
     struct command_publish c = publish_command(js, m, h, &scratch);
     struct proposal *answer = publish_await(js, m, (struct text){0});
-    entry_put_publish(propose_open(group, entry_publish_bytes(&c)), &c);
-    publish_close(js->engine, answer);
+    if (c.expect_subject.bytes == 0 || !publish_survey_begin(js, m, &c, answer, publish_close)) {
+        entry_put_publish(propose_open(group, entry_publish_bytes(&c)), &c);
+        publish_close(js->engine, answer);
+    }
     if (scratch.base != NULL) writer_free(&scratch);
 }
 
@@ -401,7 +405,7 @@ static bool publish_take(struct js_stream *js, const struct message *m)
         return true;
     }
     publish_propose(js, m, &h);
-    pressure_published(js->engine, m);
+    pressure_published(js->engine, m, audience_size(js->stream, m->subject));
     return true;
 }
 

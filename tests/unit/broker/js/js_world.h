@@ -74,7 +74,7 @@ uint64_t propose_window(const struct group *g)
 uint64_t propose_outstanding(const struct group *g)
 {
     (void)g;
-    return 0;
+    return world->open.bytes;
 }
 uint64_t propose_incarnation(const struct group *g)
 {

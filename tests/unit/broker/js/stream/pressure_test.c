@@ -33,10 +33,10 @@ static void on_pressure(void *ctx, bool hold)
     releases += !hold;
 }
 
-static void on_crowding(void *ctx, const struct message *m)
+static void on_crowding(struct conn *from, size_t bytes)
 {
-    (void)ctx;
-    (void)m;
+    (void)from;
+    (void)bytes;
     crowdings++;
 }
 
@@ -44,7 +44,7 @@ static void publish(struct engine *e, uint64_t bytes_queued)
 {
     const struct message m = {.from = (struct conn *)(void *)&queued};
     queued = bytes_queued;
-    pressure_published(e, &m);
+    pressure_published(e, &m, 0);
 }
 
 static void a_queue_that_stays_long_stops_holding_busy_publishers(void **state)

@@ -1,0 +1,198 @@
+/* fairness_test.c - one client's requests leave each loop iteration and the log's queue short. */
+#include "broker/js/common/js.h"
+#include "store/state/level.h"
+#include "tests/unit/broker/js/js_world.h"
+
+#define WATCHER "'ack_policy':'none','mem_storage':true,'deliver_policy':'new'"
+
+static char client; /* Stands for a connection, which the engine only hands back. */
+static unsigned crowded, suspended, delivered;
+
+static bool count_delivery(struct sub *s, const struct message *m)
+{
+    (void)s, (void)m;
+    delivered++;
+    return true;
+}
+
+static void subscribe(struct sub *s)
+{
+    *s = (struct sub){.account = world->account,
+                      .subject = TEXT("to.*"),
+                      .kind = SUB_CLIENT,
+                      .deliver = count_delivery};
+    delivered = 0;
+    router_subscribe(world->router, s);
+}
+
+static void add_watchers(unsigned count, const char *filter)
+{
+    for (unsigned i = 0; i < count; i++) {
+        char name[16];
+        char config[200];
+        (void)snprintf(name, sizeof name, "w%u", i);
+        (void)snprintf(config, sizeof config,
+                       WATCHER ",'deliver_subject':'to.%u','filter_subject':'%s'", i, filter);
+        consumer("S", name, config);
+    }
+}
+
+static void fill(unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "s.%u.a", i);
+        (void)publish_with(subject, NULL, NULL, "");
+        if (i % 1000 == 999) world_turn();
+    }
+    world_turn();
+}
+
+static void from_client(const char *subject, const char *header)
+{
+    struct message m = {.account = world->account,
+                        .subject = text_of(subject),
+                        .reply = TEXT("_INBOX.answer"),
+                        .header = text_of(header),
+                        .from = (struct conn *)&client};
+    assert_int_equal(router_publish(world->router, &m), 1);
+}
+
+static void an_idle_consumer_does_not_search_what_it_has_missed(void **test)
+{
+    (void)test;
+    struct sub sub;
+    stream("S", ",'subjects':['s.>']");
+    subscribe(&sub);
+    add_watchers(1, "s.*.rare");
+    fill(5000);
+    uint64_t work = state_work(world->state);
+    publish("s.1.rare", "");
+    assert_int_equal(delivered, 1);
+    assert_in_range(state_work(world->state) - work, 1, 50);
+    router_unsubscribe(world->router, &sub);
+}
+
+static void many_watchers_share_the_loop_with_other_work(void **test)
+{
+    (void)test;
+    struct sub sub;
+    stream("S", ",'subjects':['s.>']");
+    subscribe(&sub);
+    add_watchers(200, "s.>");
+    fill(500);
+    for (unsigned before = 0, i = 0; delivered < 200 * 500; i++) {
+        assert_in_range(delivered - before, 0, 20000);
+        assert_in_range(i, 0, 100);
+        before = delivered;
+        world_wait(NS_PER_MS);
+    }
+    router_unsubscribe(world->router, &sub);
+}
+
+static void on_pressure(void *ctx, bool hold)
+{
+    (void)ctx;
+    if (!hold) crowded = 0;
+}
+
+static void on_crowding(struct conn *from, size_t bytes)
+{
+    (void)from, (void)bytes;
+    crowded++;
+}
+
+static void a_message_for_many_consumers_weighs_more(void **test)
+{
+    (void)test;
+    world->engine->o.pressure = on_pressure;
+    world->engine->o.crowding = on_crowding;
+    stream("S", ",'subjects':['s.>']");
+    add_watchers(200, "s.popular");
+    for (unsigned i = 0; i < 1000; i++)
+        from_client("s.other", NULL);
+    assert_int_equal(crowded, 0);
+    for (unsigned i = 0; i < 1000; i++)
+        from_client("s.popular", NULL);
+    assert_in_range(crowded, 100, 900);
+    world_turn();
+    assert_int_equal(crowded, 0);
+}
+
+static bool on_suspend(struct conn **holder)
+{
+    (void)holder;
+    suspended++;
+    return true;
+}
+
+static void on_resume(struct conn *from)
+{
+    assert_ptr_equal(from, &client);
+    suspended--;
+}
+
+static void expect_none(const char *filter)
+{
+    char header[200];
+    (void)snprintf(header, sizeof header,
+                   "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: 0\r\n"
+                   "Nats-Expected-Last-Subject-Sequence-Subject: %s\r\n\r\n",
+                   filter);
+    inbox_clear(&world_answer);
+    from_client("s.new.b", header);
+}
+
+static void a_wide_expectation_is_surveyed_before_its_publish(void **test)
+{
+    (void)test;
+    world->engine->o.suspend = on_suspend;
+    world->engine->o.resume = on_resume;
+    world_level(LEVEL_SURVEY);
+    stream("S", ",'subjects':['s.>']");
+    fill(80000);
+    state_wait_for_disk(world->state, true);
+    expect_none("s.none.*");
+    assert_int_equal(suspended, 0);
+    world_turn();
+    expect_none("s.*.z");
+    assert_int_equal(suspended, 1);
+    publish("s.other.a", "");
+    for (unsigned i = 0; suspended != 0; i++) {
+        uint64_t work = state_work(world->state);
+        world_wait(NS_PER_MS);
+        assert_in_range(state_work(world->state) - work, 0, 40000);
+        assert_in_range(i, 0, 100);
+    }
+    assert_holds(world_answer.body, json("'seq':80003"));
+    expect_none("s.*.y"); /* The engine stops while it is held. */
+    world_turn();
+    world_restart();
+    world_wait(10 * NS_PER_MS);
+    assert_int_equal(suspended, 0);
+}
+
+static void purges_among_many_consumers_take_turns(void **test)
+{
+    (void)test;
+    stream("S", ",'subjects':['s.>']");
+    add_watchers(1100, "s.>");
+    inbox_clear(&world_answer);
+    for (unsigned i = 0; i < 10; i++)
+        (void)publish_with("$JS.API.STREAM.PURGE.S", "_INBOX.answer", NULL, "");
+    world_turn();
+    assert_int_equal(world_answer.count, 1);
+    world_wait(50 * NS_PER_MS);
+    assert_int_equal(world_answer.count, 10);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WORLD_TEST(an_idle_consumer_does_not_search_what_it_has_missed),
+        WORLD_TEST(many_watchers_share_the_loop_with_other_work),
+        WORLD_TEST(a_message_for_many_consumers_weighs_more),
+        WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
+        WORLD_TEST(purges_among_many_consumers_take_turns)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
