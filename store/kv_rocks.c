@@ -2,6 +2,7 @@
  * store.md 8. Neither family ever flushes or rotates by itself (write_buffer_size 1 GiB): the store
  * decides, since the order of flushes is what makes a crash harmless. In `data` every file moves to
  * level 1 by name and stays there until it is deleted whole. */
+#include <pthread.h>
 #include <rocksdb/c.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
+#include "store/base/priority.h"
 #include "store/kv.h"
 #include "store/kv_rocks.h"
 #include "store/rocks_error.h"
@@ -516,6 +518,24 @@ static char *open_once(struct rocks *r, const char *dir, bool read_only)
     return error;
 }
 
+static void *start_pools(void *unused)
+{
+    priority_lower();
+    rocksdb_env_t *env = rocksdb_create_default_env();
+    rocksdb_env_set_background_threads(env, 1);
+    rocksdb_env_set_high_priority_background_threads(env, 1);
+    rocksdb_env_destroy(env);
+    return unused;
+}
+
+/* RocksDB's threads for flushes and compactions inherit the priority of the thread that starts
+ * them. If this fails, RocksDB starts them when it opens the database. */
+static void start_background_threads(void)
+{
+    pthread_t starter;
+    if (pthread_create(&starter, NULL, start_pools, NULL) == 0) pthread_join(starter, NULL);
+}
+
 static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, struct kv **out)
 {
     bool fresh = false;
@@ -530,6 +550,7 @@ static int rocks_open(const char *dir, uint64_t cache_bytes, bool read_only, str
     rocksdb_lru_cache_options_set_num_shard_bits(cache, 0);
     r->cache = rocksdb_cache_create_lru_opts(cache);
     rocksdb_lru_cache_options_destroy(cache);
+    if (!read_only) start_background_threads();
     char *error = open_once(r, dir, read_only);
     if (must_read_again(r, &error)) error = open_once(r, dir, read_only);
     if (error != NULL) {

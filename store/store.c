@@ -140,6 +140,7 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     damage_init(&s->damages);
     set_limits(s, o);
     s->worker = s->env->ops->worker_new(s->env, "store");
+    if (s->env->ops->worker_background != NULL) s->env->ops->worker_background(s->worker);
     block_fetch_init(s);
     s->fetches.ready = o->ready;
     s->fetches.ready_ctx = o->ctx;

@@ -60,6 +60,7 @@ struct env_ops {
     void (*timer_stop)(struct env_timer *);
     void (*defer)(struct env *, struct env_defer *);
     struct env_worker *(*worker_new)(struct env *, const char *name);
+    void (*worker_background)(struct env_worker *); /* Lowers its CPU priority; may be NULL. */
     void (*worker_submit)(struct env_worker *, struct env_job *);
     void (*worker_free)(struct env_worker *); /* waits for what was submitted; done() is not called any more */
 

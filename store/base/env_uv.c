@@ -30,6 +30,7 @@
 
 #include "store/base/err.h"
 #include "store/base/logger.h"
+#include "store/base/priority.h"
 #include "store/base/stats.h"
 
 #define STALL_NS (100 * NS_PER_MS)    /* 20 times what a turn may take (design 2) */
@@ -74,7 +75,7 @@ struct env_worker {
     pthread_mutex_t mutex;
     pthread_cond_t wake;
     struct list queue, finished; /* under mutex */
-    bool ending;                 /* under mutex */
+    bool ending, to_background;  /* under mutex */
     struct list handing;         /* loop: taken from finished, not handed back yet */
     bool freed;                  /* by a done() of its own */
     char name[16];
@@ -285,6 +286,8 @@ static void *worker_main(void *arg)
             pthread_cond_wait(&w->wake, &w->mutex);
         struct list_node *n = list_pop_front(&w->queue);
         if (n == NULL) break;
+        if (w->to_background) priority_lower();
+        w->to_background = false;
         pthread_mutex_unlock(&w->mutex);
         struct env_job *job = CONTAINER_OF(n, struct env_job, node);
         job->run(job);
@@ -316,6 +319,13 @@ static struct env_worker *uv_worker_new(struct env *e, const char *name)
         FATAL(EXIT_MEMORY, "Cannot start the thread '%s': %s. Raise the limits of the process",
               name, strerror(rc));
     return w;
+}
+
+static void uv_worker_background(struct env_worker *w)
+{
+    pthread_mutex_lock(&w->mutex);
+    w->to_background = true;
+    pthread_mutex_unlock(&w->mutex);
 }
 
 static void uv_worker_submit(struct env_worker *w, struct env_job *job)
@@ -597,6 +607,7 @@ static const struct env_ops env_uv_ops = {
     .timer_stop = uv_env_timer_stop,
     .defer = uv_defer,
     .worker_new = uv_worker_new,
+    .worker_background = uv_worker_background,
     .worker_submit = uv_worker_submit,
     .worker_free = uv_worker_free,
     .file_open = uv_file_open,
