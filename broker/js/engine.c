@@ -288,7 +288,6 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     struct js_stream *js = s->engine;
     if (e->leads) e->expiry_dirty = true;
     if (js->copied) copy_wake(e);
-    if (e->pressed || e->crowded || e->fanout != 0) engine_wake(e);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);
     if (e->expiry_dirty) engine_wake(e);
 }
@@ -377,6 +376,12 @@ static void on_terminated(void *ctx,
     engine_consumer_dirty(c->engine);
 }
 
+static void on_entry_done(void *ctx)
+{
+    struct engine *e = ctx;
+    if (e->pressed || e->crowded || e->fanout != 0) engine_wake(e); /* For pressure_update. */
+}
+
 static void on_reply(void *ctx, const struct state_reply *reply)
 {
     reply_rescue_keep(ctx, reply);
@@ -396,6 +401,7 @@ void engine_watcher(struct engine *e, struct state_watcher *w)
     CHECK(e->started);
     w->ctx = e;
     w->entry = on_entry;
+    w->entry_done = on_entry_done;
     w->stream_created = on_stream_created;
     w->stream_updated = on_stream_updated;
     w->stream_deleted = on_stream_deleted;

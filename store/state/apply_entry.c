@@ -127,6 +127,7 @@ bool state_apply_some(struct state *s, struct store_at at, struct slice payload,
     }
     e->index = 0;
     s->at = at;
+    WATCH(s, entry_done);
     return true;
 }
 

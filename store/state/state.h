@@ -77,6 +77,7 @@ struct state_watcher {
     void (*batch_done)(void *ctx);
     void *origin_ctx; /* the ctx of the three above: the proposer; the rest is the engine's */
     void (*entry)(void *ctx); /* one begins: state_now is its time */
+    void (*entry_done)(void *ctx);
     void (*stream_created)(void *ctx, struct stream *s);
     void (*stream_updated)(void *ctx, struct stream *s);
     void (*stream_deleted)(void *ctx,

@@ -18,7 +18,6 @@
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
-#include "store/state/audience.h"
 
 #define ATOMIC_ID_BYTES 64
 #define ATOMIC_MESSAGES_MAX 1000u
@@ -293,7 +292,7 @@ static void atomic_commit(struct atomic *b, const struct message *m, bool marker
     entry_put_atomic(propose_open(group, ENTRY_ATOMIC_HEAD_BYTES + b->members.bytes), &c);
     publish_close(js->engine, answer);
     atomic_free(b);
-    pressure_published(js->engine, m, audience_size(js->stream, m->subject));
+    pressure_published(js->engine, m, pressure_weight(js->stream, m->subject));
 }
 
 void atomic_deliver(struct js_stream *js, const struct message *m, struct publish_headers *h)

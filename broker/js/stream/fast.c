@@ -15,7 +15,6 @@
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/json_out.h"
-#include "store/state/audience.h"
 
 #define FAST_ID_BYTES 64
 #define FAST_FLOW 10       /* when the client names none */
@@ -359,7 +358,6 @@ static void fast_done(struct proposal *p, const void *result)
         if (goes_on) b->stored = seq;
     }
     if (goes_on) fast_go_on(b);
-    pressure_update(e);
     engine_drop(e);
 }
 
@@ -482,5 +480,5 @@ void fast_deliver(struct js_stream *js, const struct message *m, struct publish_
         fast_ping(b, place.seq);
     else
         fast_take(b, m, h, &place);
-    pressure_published(e, m, audience_size(js->stream, m->subject));
+    pressure_published(e, m, pressure_weight(js->stream, m->subject));
 }

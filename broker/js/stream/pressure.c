@@ -1,7 +1,10 @@
 #include "broker/js/stream/pressure.h"
 
+#include "store/state/audience.h"
+
 #define HOLD_TICKS 2
 #define FANOUT_MAX 131072 /* Telling so many consumers of a message takes about 10 ms. */
+#define READ_FANOUT 256   /* Reading a row takes as long as telling so many consumers. */
 
 /* Returns the part of the window that so many consumers take. */
 static uint64_t fanout_bytes(const struct engine *e, uint64_t consumers)
@@ -17,9 +20,9 @@ static void fanout_update(struct engine *e, uint64_t queued)
     e->queued_bytes = queued;
 }
 
-void pressure_update(struct engine *e)
+/* Starts the holds that the queue calls for. Ends those that it doesn't only if `may_release`. */
+static void update(struct engine *e, bool may_release)
 {
-    if (e->o.pressure == NULL) return;
     uint64_t queued = propose_outstanding(e->o.group);
     uint64_t window = propose_window(e->o.group);
     uint64_t all = queued + e->fast_bytes;
@@ -29,20 +32,35 @@ void pressure_update(struct engine *e)
     bool crowded = queued > (e->crowded ? window / 4 * 3 : window);
     if (queued <= window / 4 * 3) e->crowded_ticks = 0;
     if (e->crowded_ticks >= HOLD_TICKS) crowded = false;
+    if (!may_release) {
+        pressed = pressed || e->pressed;
+        crowded = crowded || e->crowded;
+    }
     bool changed = pressed != e->pressed || (!pressed && e->crowded && !crowded);
     e->pressed = pressed;
     e->crowded = crowded;
     if (changed) e->o.pressure(e->o.ctx, pressed);
 }
 
-void pressure_published(struct engine *e, const struct message *m, size_t consumers)
+void pressure_update(struct engine *e)
+{
+    if (e->o.pressure != NULL) update(e, true);
+}
+
+size_t pressure_weight(struct stream *s, struct text subject)
+{
+    return audience_size(s, subject) +
+           (store_subject_resident(s->store, subject) ? 0 : READ_FANOUT);
+}
+
+void pressure_published(struct engine *e, const struct message *m, size_t weight)
 {
     if (e->o.pressure == NULL) return;
-    e->fanout += consumers;
-    pressure_update(e);
+    e->fanout += weight;
+    update(e, false);
     if (!e->crowded || m->from == NULL) return;
     size_t bytes = m->subject.bytes + m->header.bytes + m->body.bytes;
-    e->o.crowding(m->from, bytes + fanout_bytes(e, consumers));
+    e->o.crowding(m->from, bytes + fanout_bytes(e, weight));
 }
 
 void pressure_tick(struct engine *e)

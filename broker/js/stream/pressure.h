@@ -7,13 +7,16 @@
  * at most. At JS_PRESSURE_BYTES it holds every publisher.
  *
  * A message also counts for the consumers that apply must tell of it, since thousands of them make
- * a small message as slow as a large one. Thread: loop. */
+ * a small message as slow as a large one. So does having to read its subject's row.
+ * Thread: loop. */
 #pragma once
 
 #include "broker/js/common/js.h"
 
-/* Call after proposing a client's message for so many consumers (audience_size). */
-void pressure_published(struct engine *e, const struct message *m, size_t consumers);
-/* Call when the bytes that wait may have changed. */
+/* Returns what a message costs besides its bytes, counted in consumers. */
+size_t pressure_weight(struct stream *s, struct text subject);
+/* Call after proposing a client's message. Releases nobody. */
+void pressure_published(struct engine *e, const struct message *m, size_t weight);
+/* Released clients are parsed during this call, so make it outside of apply and of a delivery. */
 void pressure_update(struct engine *e);
 void pressure_tick(struct engine *e);

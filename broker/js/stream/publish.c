@@ -23,7 +23,6 @@
 #include "broker/js/stream/publish_survey.h"
 #include "broker/js/stream/schedule.h"
 #include "store/base/json_out.h"
-#include "store/state/audience.h"
 #include "store/state/counter.h"
 #include "store/state/header.h"
 
@@ -405,7 +404,7 @@ static bool publish_take(struct js_stream *js, const struct message *m)
         return true;
     }
     publish_propose(js, m, &h);
-    pressure_published(js->engine, m, audience_size(js->stream, m->subject));
+    pressure_published(js->engine, m, pressure_weight(js->stream, m->subject));
     return true;
 }
 

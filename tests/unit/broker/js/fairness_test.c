@@ -1,6 +1,7 @@
 /* fairness_test.c - one client's requests leave each loop iteration and the log's queue short. */
 #include "broker/js/common/js.h"
 #include "store/state/level.h"
+#include "store/store_types.h"
 #include "tests/unit/broker/js/js_world.h"
 
 #define WATCHER "'ack_policy':'none','mem_storage':true,'deliver_policy':'new'"
@@ -119,6 +120,26 @@ static void a_message_for_many_consumers_weighs_more(void **test)
     assert_int_equal(crowded, 0);
 }
 
+static void a_message_whose_row_must_be_read_weighs_more(void **test)
+{
+    (void)test;
+    const char *refused = "NATS/1.0\r\nNats-Expected-Last-Sequence: 1\r\n\r\n";
+    world->engine->o.pressure = on_pressure;
+    world->engine->o.crowding = on_crowding;
+    stream("S", ",'subjects':['s.>']");
+    fill(100);
+    world_cool();
+    uint64_t bytes_max = world->store->pages.bytes_max;
+    world->store->pages.bytes_max = 0;
+    pages_trim(&world->store->pages);
+    world->store->pages.bytes_max = bytes_max;
+    for (unsigned i = 0; i < 1000; i++)
+        from_client("s.7.a", refused);
+    assert_in_range(crowded, 100, 900);
+    world_turn();
+    assert_int_equal(crowded, 0); /* The hold ends although nothing was stored. */
+}
+
 static bool on_suspend(struct conn **holder)
 {
     (void)holder;
@@ -192,6 +213,7 @@ int main(void)
         WORLD_TEST(an_idle_consumer_does_not_search_what_it_has_missed),
         WORLD_TEST(many_watchers_share_the_loop_with_other_work),
         WORLD_TEST(a_message_for_many_consumers_weighs_more),
+        WORLD_TEST(a_message_whose_row_must_be_read_weighs_more),
         WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
         WORLD_TEST(purges_among_many_consumers_take_turns)};
     return cmocka_run_group_tests(tests, NULL, NULL);

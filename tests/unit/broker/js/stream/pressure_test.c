@@ -65,11 +65,14 @@ static void a_queue_that_stays_long_stops_holding_busy_publishers(void **state)
     publish(&e, JS_PRESSURE_BYTES + 1);
     assert_true(all_held);
     publish(&e, MIB(1));
+    assert_true(all_held); /* A release would parse another client inside this delivery. */
+    pressure_update(&e);
     assert_false(all_held);
     publish(&e, MIB(3));
     assert_int_equal(crowdings, 2);
 
-    publish(&e, 0);
+    queued = 0;
+    pressure_update(&e);
     window = KIB(512);
     publish(&e, MIB(1));
     assert_int_equal(crowdings, 3);
