@@ -343,8 +343,8 @@ static int reset_allowed(const struct consumer *c, stream_seq seq, const char **
 static stream_seq first_unacked(const struct consumer *c, uint64_t *first_cseq)
 {
     stream_seq pending = pending_first(&c->pending, first_cseq);
-    stream_seq given_up = pending_first(&c->given_up, NULL);
-    if (given_up == 0 || (pending != 0 && pending < given_up)) return pending;
+    if (c->given_up.count == 0) return pending;
+    if (pending != 0 && pending < pending_first(&c->given_up, NULL)) return pending;
     return pending_first(&c->given_up, first_cseq);
 }
 

@@ -1,7 +1,7 @@
 /* pending.c - see pending.h.
  *
- * Deliveries fill the last page, and acks in order empty the first one from its front. A page that
- * overflows in the middle is split, and small neighbours are merged. */
+ * Deliveries fill the last page, and acks in order empty the first one from its front. Other acks
+ * leave holes, which are closed when the page needs the space. A page that overflows in the middle is split, and small neighbours are merged. */
 #include "store/state/pending.h"
 
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 
 #include "store/base/err.h"
 #include "store/state/pending_page.h"
+#include "store/state/state.h"
 
 #define ITEMS_MIN 4
 #define SLOTS_KEPT 64 /* A larger directory shrinks when it is mostly unused. */
@@ -39,11 +40,12 @@ static struct consumer_pending rest_from(struct consumer_pending item, stream_se
 /* ---- searching ---- */
 
 /* Returns the index of the slot that takes sseq, or 0 if it is before all. The set has a slot. */
-static size_t slot_index(const struct pending *set, stream_seq sseq)
+static inline size_t slot_index(const struct pending *set, stream_seq sseq)
 {
     size_t low = 0;
     size_t high = set->slot_count;
     size_t middle = set->hint < high ? set->hint : 0;
+    if (high == 1) return 0;
     if (set->slots[middle]->from <= sseq) {
         if (middle + 1 == high || sseq < set->slots[middle + 1]->from) return middle;
     }
@@ -59,13 +61,17 @@ static size_t slot_index(const struct pending *set, stream_seq sseq)
     return low;
 }
 
+static bool encloses(const struct pending_slot *slot, stream_seq sseq)
+{
+    return slot->summary.items != 0 && slot->summary.first <= sseq && sseq <= slot->summary.last;
+}
+
 /* Returns the slot whose first and last message enclose sseq, or NULL. */
 static struct pending_slot *slot_around(const struct pending *set, stream_seq sseq)
 {
     if (set->count == 0) return NULL;
     struct pending_slot *slot = set->slots[slot_index(set, sseq)];
-    const struct pending_summary *sum = &slot->summary;
-    return sum->items != 0 && sum->first <= sseq && sseq <= sum->last ? slot : NULL;
+    return encloses(slot, sseq) ? slot : NULL;
 }
 
 /* Returns the index of the first slot with a message after sseq, or slot_count. */
@@ -80,7 +86,7 @@ static size_t slot_after(const struct pending *set, stream_seq sseq)
 }
 
 /* Returns the index of the first item that ends at or after sseq, or the page's count. */
-static size_t item_index(const struct pending_page *page, stream_seq sseq)
+static inline size_t item_index(const struct pending_page *page, stream_seq sseq)
 {
     const struct consumer_pending *items = page->items;
     size_t low = 0;
@@ -176,20 +182,26 @@ static struct pending_slot *slot_new(struct pending *set,
     return slot;
 }
 
-/* Counts messages in or, with a negated number, out. Then takes the summary's ends from the page.
- */
-static void
+/* Counts messages in or, with a negated number, out. */
+static inline void tally(struct pending *set, struct pending_summary *sum, uint64_t messages,
+                         uint32_t deliveries)
+{
+    set->count += messages;
+    set->changed = true;
+    sum->messages += messages;
+    if (deliveries <= 1) return;
+    set->redelivered += messages;
+    sum->redelivered += messages;
+}
+
+/* The same, and then takes the summary's ends from the page. */
+static inline void
 slot_count(struct pending *set, struct pending_slot *slot, uint64_t messages, uint32_t deliveries)
 {
     const struct pending_page *page = slot->page;
     struct pending_summary *sum = &slot->summary;
-    uint64_t redelivered = deliveries > 1 ? messages : 0;
-    set->count += messages;
-    set->redelivered += redelivered;
-    set->changed = true;
-    sum->messages += messages;
-    sum->redelivered += redelivered;
-    sum->items = page->count;
+    tally(set, sum, messages, deliveries);
+    sum->items = page->count - page->holes;
     if (page->count == 0) {
         *sum = (struct pending_summary){0};
         return;
@@ -201,14 +213,22 @@ slot_count(struct pending *set, struct pending_slot *slot, uint64_t messages, ui
 
 static void slot_summarize(struct pending_slot *slot)
 {
-    slot->summary = pending_page_summary(slot->page->items, slot->page->count);
+    slot->summary = pending_page_summary(slot->page);
     slot->note = (struct pending_note){0};
+}
+
+/* Returns the page for changing it, without holes. */
+static struct pending_page *page_compacted(struct pending_slot *slot)
+{
+    struct pending_page *page = pending_page_change(slot);
+    if (page->holes != 0) pending_page_resize(page, page->max);
+    return page;
 }
 
 static void split(struct pending *set, size_t index)
 {
     struct pending_slot *left = set->slots[index];
-    struct pending_page *page = pending_page_change(left);
+    struct pending_page *page = page_compacted(left);
     size_t kept = page->count / 2;
     struct pending_slot *right =
         slot_new(set, index + 1, page->items[kept].sseq, page->count, left);
@@ -229,19 +249,18 @@ static bool mergeable(const struct pending *set, size_t index)
            left->set == right->set;
 }
 
-/* Merges the next page into this one, if they are small and it takes no read. */
+/* Merges the next page into this one, unless that takes a read. */
 static void merge(struct pending *set, size_t index)
 {
-    if (!mergeable(set, index)) return;
     struct pending_slot *left = set->slots[index];
     struct pending_slot *right = set->slots[index + 1];
     if (!pending_page_available(left, row_cache_has)) return;
     if (!pending_page_available(right, row_cache_has)) return;
-    if (left->set != NULL) pending_page_cache(set)->held++;
+    if (left->set != NULL) set->cache->held++;
     struct pending_page *to = pending_page_change(left);
-    const struct pending_page *from = pending_page_read(right);
-    if (left->set != NULL) pending_page_cache(set)->held--;
-    pending_page_resize(to, to->count + from->count);
+    const struct pending_page *from = page_compacted(right);
+    if (left->set != NULL) set->cache->held--;
+    pending_page_resize(to, left->summary.items + from->count);
     memcpy(to->items + to->count, from->items, from->count * sizeof *to->items);
     to->count += from->count;
     slot_summarize(left);
@@ -250,11 +269,9 @@ static void merge(struct pending *set, size_t index)
 
 static void shrunk(struct pending *set, size_t index)
 {
-    uint64_t items = set->slots[index]->summary.items;
-    if (index + 1 == set->slot_count || items >= page_items(set) / 2) return;
-    if (items != 0) {
-        merge(set, index);
-        if (index != 0) merge(set, index - 1);
+    if (set->slots[index]->summary.items != 0) {
+        if (mergeable(set, index)) merge(set, index);
+        if (index != 0 && mergeable(set, index - 1)) merge(set, index - 1);
         return;
     }
     slots_delete(set, index, 1);
@@ -279,7 +296,7 @@ static struct pending_slot *slot_for_insert(struct pending *set, stream_seq sseq
     if (sseq < slot->from) return slot_new(set, 0, 0, ITEMS_MIN, slot);
     if (index + 1 == set->slot_count && sseq > slot->summary.last) {
         const struct pending_page *page = slot->page;
-        bool full = at_end(page) && page->max >= page_items(set) && page->count > page->max / 2;
+        bool full = at_end(page) && page->max >= page_items(set) && slot->summary.items > page->max / 2;
         return full ? slot_new(set, index + 1, sseq, page_items(set), slot) : slot;
     }
     if (slot->summary.items < page_items(set)) return slot;
@@ -287,16 +304,17 @@ static struct pending_slot *slot_for_insert(struct pending *set, stream_seq sseq
     return set->slots[slot_index(set, sseq)];
 }
 
-static void insert(struct pending *set, struct consumer_pending item)
+__attribute__((noinline)) static void insert(struct pending *set, struct consumer_pending item)
 {
     struct pending_slot *slot = slot_for_insert(set, item.sseq);
-    struct pending_page *page = pending_page_change(slot);
-    size_t at = item_index(page, item.sseq);
-    CHECK(at == page->count || page->items[at].sseq > last_of(&item));
+    struct pending_page *page =
+        item.sseq > slot->summary.last ? pending_page_change(slot) : page_compacted(slot);
     if (at_end(page)) {
-        size_t max = page->count > page->max / 2 ? 2 * page->max : page->max;
+        size_t max = slot->summary.items > page->max / 2 ? 2 * page->max : page->max;
         pending_page_resize(page, max < PENDING_PAGE_ITEMS ? max : PENDING_PAGE_ITEMS);
     }
+    size_t at = item_index(page, item.sseq);
+    CHECK(at == page->count || page->items[at].sseq > last_of(&item));
     if (at != page->count)
         memmove(page->items + at + 1, page->items + at, (page->count - at) * sizeof item);
     page->items[at] = item;
@@ -305,16 +323,19 @@ static void insert(struct pending *set, struct consumer_pending item)
     slot_count(set, slot, 1 + item.more, item.deliveries);
 }
 
-/* Closes the gap from the nearer end. */
-static void erase(struct pending_page *page, size_t at)
+/* Leaves a hole, except at the page's ends. */
+static inline void erase(struct pending_page *page, size_t at)
 {
-    page->count--;
-    if (at > page->count / 2) {
-        memmove(page->items + at, page->items + at + 1, (page->count - at) * sizeof *page->items);
-        return;
+    page->items[at].hole = true;
+    page->holes++;
+    for (; page->count != 0 && page->items[0].hole; page->items++) {
+        page->count--;
+        page->holes--;
     }
-    if (at != 0) memmove(page->items + 1, page->items, at * sizeof *page->items);
-    page->items = page->count == 0 ? page->base : page->items + 1;
+    for (; page->count != 0 && page->items[page->count - 1].hole; page->count--) {
+        page->holes--;
+    }
+    if (page->count == 0) page->items = page->base;
 }
 
 /* ---- changes ---- */
@@ -345,17 +366,27 @@ void pending_clear(struct pending *set)
 
 void pending_add(struct pending *set, struct consumer_pending item)
 {
-    insert(set, copy_in(set, item));
+    struct pending_slot *last = set->count == 0 ? NULL : set->slots[set->slot_count - 1];
+    if (last == NULL || last->summary.items == 0 || item.sseq <= last->summary.last ||
+        at_end(last->page) || expired(set, &item)) {
+        insert(set, copy_in(set, item));
+        return;
+    }
+    last->page->items[last->page->count++] = item; /* The usual delivery. */
+    last->note = (struct pending_note){0};
+    last->summary.items++;
+    last->summary.last = last_of(&item);
+    tally(set, &last->summary, 1 + item.more, item.deliveries);
 }
 
 void pending_add_run(struct pending *set, struct consumer_pending item)
 {
     struct pending_slot *slot = slot_around(set, item.sseq - 1);
     if (slot != NULL && slot == set->slots[slot_index(set, item.sseq)]) {
-        const struct pending_page *page = pending_page_read(slot);
-        size_t at = item_index(page, item.sseq - 1);
-        if (pending_continues(&page->items[at], &item)) {
-            pending_page_change(slot)->items[at].more += 1 + item.more;
+        struct pending_page *page = page_compacted(slot);
+        struct consumer_pending *run = &page->items[item_index(page, item.sseq - 1)];
+        if (pending_continues(run, &item)) {
+            run->more += 1 + item.more;
             slot_count(set, slot, 1 + item.more, item.deliveries);
             return;
         }
@@ -370,6 +401,7 @@ void pending_put(struct pending *set, struct consumer_pending item)
     struct pending_page *page = pending_page_change(slot);
     struct consumer_pending *p = &page->items[item_index(page, item.sseq)];
     CHECK_EQ(p->sseq, item.sseq);
+    CHECK(!p->hole);
     CHECK_EQ(p->more + item.more, 0);
     slot_count(set, slot, UINT64_MAX, p->deliveries);
     *p = copy_in(set, item);
@@ -377,29 +409,64 @@ void pending_put(struct pending *set, struct consumer_pending item)
     slot->note = (struct pending_note){0};
 }
 
-bool pending_remove(struct pending *set, stream_seq sseq, struct consumer_pending *out)
+/* Removes one message of a longer run. */
+static void run_cut(struct pending *set, struct pending_slot *slot, struct consumer_pending *run,
+                    stream_seq sseq)
 {
-    struct pending_slot *slot = slot_around(set, sseq);
-    if (slot == NULL) return false;
-    struct pending_page *page = pending_page_read(slot);
-    size_t at = item_index(page, sseq);
-    struct consumer_pending was = page->items[at];
-    if (was.sseq > sseq) return false;
-    copy_out(set, &was, sseq, out);
-    page = pending_page_change(slot);
+    struct consumer_pending was = *run;
     uint64_t removed = 1;
-    if (was.more == 0) {
-        erase(page, at);
-    } else if (was.sseq == sseq) {
-        page->items[at] = rest_from(was, sseq + 1);
+    if (was.sseq == sseq) {
+        *run = rest_from(was, sseq + 1);
     } else {
-        page->items[at].more = sseq - 1 - was.sseq;
+        run->more = sseq - 1 - was.sseq;
         removed += last_of(&was) - sseq;
     }
     slot_count(set, slot, 0 - removed, was.deliveries);
     if (removed > 1) insert(set, rest_from(was, sseq + 1));
-    if (was.more == 0) shrunk(set, slot_index(set, sseq));
+}
+
+/* The usual ack. Returns false, and does nothing, if there is more to do than to move the front. */
+static inline bool remove_first(struct pending *set, struct pending_slot *slot)
+{
+    struct pending_page *page = pending_page_change(slot);
+    const struct consumer_pending *p = page->items;
+    if (page->count == 1 || p[0].more != 0 || p[1].hole) return false;
+    page->items++;
+    page->count--;
+    slot->summary.items--;
+    slot->summary.first = p[1].sseq;
+    slot->summary.first_cseq = p[1].first_cseq;
+    tally(set, &slot->summary, UINT64_MAX, p[0].deliveries);
     return true;
+}
+
+__attribute__((noinline)) static bool remove_any(struct pending *set, stream_seq sseq, struct consumer_pending *out)
+{
+    size_t index = slot_index(set, sseq);
+    struct pending_slot *slot = set->slots[index];
+    if (!encloses(slot, sseq)) return false;
+    struct pending_page *page = pending_page_read(slot);
+    size_t at = item_index(page, sseq);
+    if (page->items[at].sseq > sseq || page->items[at].hole) return false;
+    page = pending_page_change(slot);
+    struct consumer_pending *p = &page->items[at];
+    copy_out(set, p, sseq, out);
+    if (p->more != 0) {
+        run_cut(set, slot, p, sseq);
+        return true;
+    }
+    erase(page, at);
+    slot_count(set, slot, UINT64_MAX, p->deliveries);
+    if (index + 1 < set->slot_count && slot->summary.items < page_items(set) / 2) shrunk(set, index);
+    return true;
+}
+
+bool pending_remove(struct pending *set, stream_seq sseq, struct consumer_pending *out)
+{
+    if (set->count == 0) return false;
+    struct pending_slot *first = set->slots[0];
+    if (first->summary.first == sseq && out == NULL && remove_first(set, first)) return true;
+    return remove_any(set, sseq, out);
 }
 
 uint64_t pending_remove_upto(struct pending *set, stream_seq sseq)
@@ -443,7 +510,7 @@ bool pending_find(const struct pending *set, stream_seq sseq, struct consumer_pe
     if (slot == NULL) return false;
     const struct pending_page *page = pending_page_read(slot);
     const struct consumer_pending *p = &page->items[item_index(page, sseq)];
-    if (p->sseq > sseq) return false;
+    if (p->sseq > sseq || p->hole) return false;
     copy_out(set, p, sseq, out);
     return true;
 }
@@ -457,6 +524,9 @@ bool pending_between(const struct pending *set,
     if (index == set->slot_count || set->slots[index]->summary.first > upto) return false;
     const struct pending_page *page = pending_page_read(set->slots[index]);
     const struct consumer_pending *p = &page->items[item_index(page, after + 1)];
+    while (p->hole) {
+        p++;
+    }
     if (p->sseq > upto) return false;
     copy_out(set, p, after + 1, out);
     return true;
@@ -537,9 +607,15 @@ bool pending_ready_span(const struct pending *set,
 
 /* ---- rows ---- */
 
-void pending_page_out(struct pending *set, struct pending_home home)
+static void move_in(struct pending *set, struct pending_home home)
 {
     set->home = home;
+    set->cache = row_cache_pages(state_store(home.state));
+}
+
+void pending_page_out(struct pending *set, struct pending_home home)
+{
+    move_in(set, home);
     for (; set->paged + 1 < set->slot_count; set->paged++) {
         pending_page_enter(set->slots[set->paged], set);
         set->changed = true;
@@ -587,7 +663,7 @@ int pending_load_slot(struct pending *set,
     struct pending_slot *slot = check_alloc(sizeof *slot);
     *slot = (struct pending_slot){.from = from, .summary = sum, .set = set};
     slot_insert(set, set->paged++, slot);
-    set->home = home;
+    move_in(set, home);
     set->evicted++;
     set->count += sum.messages;
     set->redelivered += sum.redelivered;

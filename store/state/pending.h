@@ -14,6 +14,7 @@
 #include "store/base/reader.h"
 #include "store/base/units.h"
 
+struct pages;
 struct pending_slot;
 struct state;
 
@@ -25,6 +26,7 @@ struct consumer_pending {
     int64_t time_ns;     /* Entry time of the latest delivery, NAK or progress ack. */
     int64_t delay_ns;    /* Due at time_ns plus this; -1 if ack_wait or backoff applies. */
     uint32_t deliveries; /* 0 if no client has received it yet. */
+    bool hole;           /* Only inside a page: the message was removed. */
 };
 
 enum pending_kind { PENDING_UNACKED, PENDING_GIVEN_UP, PENDING_KINDS };
@@ -49,6 +51,7 @@ struct pending {
     bool changed;       /* Since the owner cleared this flag. */
     uint8_t page_shift; /* New pages are smaller by this power of two. */
     struct pending_home home;
+    struct pages *cache; /* The home's page cache. */
 };
 
 /* Makes new pages smaller if the page cache is tiny. */

@@ -31,6 +31,7 @@ static void put_items(struct writer *w, const struct pending_page *page)
 {
     uint64_t expected[FIELDS] = {0};
     for (const struct consumer_pending *p = page->items; p < page->items + page->count; p++) {
+        if (p->hole) continue;
         const uint64_t fields[FIELDS] = {p->sseq,
                                          p->cseq,
                                          p->first_cseq,
@@ -57,6 +58,7 @@ static void get_items(struct pending_page *page, struct reader r, const struct p
     uint64_t fields[FIELDS] = {0};
     stream_seq last = 0;
     page->count = page->max = sum->items;
+    page->holes = 0;
     page->items = page->base = check_alloc(page->max * sizeof *page->base);
     for (struct consumer_pending *p = page->items; p < page->items + page->count; p++) {
         unsigned flags = reader_u8(&r);
@@ -66,12 +68,12 @@ static void get_items(struct pending_page *page, struct reader r, const struct p
         }
         *p = (struct consumer_pending){fields[0],          fields[1],          fields[2],
                                        fields[3],          (int64_t)fields[4], (int64_t)fields[5],
-                                       (uint32_t)fields[6]};
+                                       (uint32_t)fields[6], false};
         if (p->sseq <= last || p->more > UINT64_MAX - p->sseq) r.bad = true;
         last = p->sseq + p->more;
         predict(fields);
     }
-    struct pending_summary found = pending_page_summary(page->items, page->count);
+    struct pending_summary found = pending_page_summary(page);
     if (r.bad || reader_left(&r) != 0 || memcmp(&found, sum, sizeof found) != 0) rows_corrupt('q');
 }
 
@@ -131,6 +133,7 @@ static struct page *page_clone(const struct page *p)
         get_items(to, packed_items(from), &from->summary);
     } else {
         to->count = to->max = from->count;
+        to->holes = from->holes;
         to->items = to->base = check_alloc(to->max * sizeof *to->base);
         memcpy(to->items, from->items, to->count * sizeof *to->items);
     }
@@ -174,7 +177,7 @@ static void page_write(const struct page *p, struct kv *kv, struct kv_batch *b, 
     }
     kv->ops->batch_put(b, KV_STATE, row_key_text(&key), writer_all(w));
     w->bytes = 1;
-    put_summary(w, packed ? page->summary : pending_page_summary(page->items, page->count));
+    put_summary(w, packed ? page->summary : pending_page_summary(page));
     key.at[0] = 'p';
     kv->ops->batch_put(b, KV_STATE, row_key_text(&key), writer_all(w));
 }
@@ -192,7 +195,7 @@ static void page_pack(struct page *p)
     free(page->base);
     page->items = page->base = NULL;
     page->max = 0;
-    pages_resized(pending_page_cache(page->slot->set), p, page_bytes(page));
+    pages_resized(page->slot->set->cache, p, page_bytes(page));
 }
 
 static const struct page_class page_class = {.clone = page_clone,
@@ -208,7 +211,7 @@ static void cache_add(struct pending_slot *slot, bool dirty)
     page->slot = slot;
     page->key = key_of('q', &slot->set->home, slot->from);
     page->page = (struct page){.class = &page_class, .bytes = page_bytes(page)};
-    pages_add(pending_page_cache(slot->set), &page->page, dirty);
+    pages_add(slot->set->cache, &page->page, dirty);
 }
 
 static void read_row(struct pending_slot *slot)
@@ -256,7 +259,7 @@ void pending_page_free(struct pending_slot *slot)
     if (slot->set == NULL) {
         page_free(&slot->page->page);
     } else if (slot->page != NULL) {
-        pages_drop(pending_page_cache(slot->set), &slot->page->page);
+        pages_drop(slot->set->cache, &slot->page->page);
     } else {
         slot->set->evicted--;
     }
@@ -266,7 +269,7 @@ void pending_page_free(struct pending_slot *slot)
 void pending_page_enter(struct pending_slot *slot, struct pending *set)
 {
     slot->set = set;
-    slot->born = pending_page_cache(set)->epoch;
+    slot->born = set->cache->epoch;
     cache_add(slot, true);
 }
 
@@ -282,7 +285,7 @@ void pending_page_delete(struct pending_slot *const *slots, size_t count)
             continue;
         }
         for (size_t i = 0; i < count; i++) {
-            bool written = slots[i]->born != pending_page_cache(set)->epoch;
+            bool written = slots[i]->born != set->cache->epoch;
             if (written) rows_delete(state, key_of(*letter, &set->home, slots[i]->from));
         }
     }
@@ -290,7 +293,7 @@ void pending_page_delete(struct pending_slot *const *slots, size_t count)
 
 struct pending_page *pending_page_load(struct pending_slot *slot)
 {
-    struct pages *cache = pending_page_cache(slot->set);
+    struct pages *cache = slot->set->cache;
     pages_trim(cache);
     if (slot->page == NULL) {
         read_row(slot);
@@ -301,39 +304,39 @@ struct pending_page *pending_page_load(struct pending_slot *slot)
     return slot->page;
 }
 
-struct pending_page *pending_page_change(struct pending_slot *slot)
+struct pending_page *pending_page_modify(struct pending_slot *slot)
 {
-    struct pending_page *page = pending_page_read(slot);
-    if (slot->set == NULL) return page;
-    return page_of(pages_modify(pending_page_cache(slot->set), &page->page));
+    return page_of(pages_modify(slot->set->cache, &pending_page_read(slot)->page));
 }
 
 void pending_page_resize(struct pending_page *page, size_t max)
 {
-    CHECK(page->count <= max);
-    if (page->count != 0) memmove(page->base, page->items, page->count * sizeof *page->items);
+    size_t count = 0;
+    for (size_t i = 0; i < page->count; i++) {
+        if (!page->items[i].hole) page->base[count++] = page->items[i];
+    }
+    CHECK(count <= max);
+    page->count = count;
+    page->holes = 0;
     if (max != page->max) page->base = check_realloc(page->base, max * sizeof *page->base);
     page->items = page->base;
     page->max = max;
     const struct pending *set = page->slot->set;
-    if (set != NULL) pages_resized(pending_page_cache(set), &page->page, page_bytes(page));
+    if (set != NULL) pages_resized(set->cache, &page->page, page_bytes(page));
 }
 
-struct pending_summary pending_page_summary(const struct consumer_pending *items, size_t count)
+struct pending_summary pending_page_summary(const struct pending_page *page)
 {
+    const struct consumer_pending *items = page->items;
     struct pending_summary sum = {
-        .first = items[0].sseq, .first_cseq = items[0].first_cseq, .items = count};
-    for (const struct consumer_pending *p = items; p < items + count; p++) {
+        .first = items[0].sseq, .first_cseq = items[0].first_cseq, .items = page->count - page->holes};
+    for (const struct consumer_pending *p = items; p < items + page->count; p++) {
+        if (p->hole) continue;
         sum.last = p->sseq + p->more;
         sum.messages += 1 + p->more;
         sum.redelivered += p->deliveries > 1 ? 1 + p->more : 0;
     }
     return sum;
-}
-
-struct pages *pending_page_cache(const struct pending *set)
-{
-    return row_cache_pages(set->home.state->store);
 }
 
 bool pending_page_available(const struct pending_slot *slot,

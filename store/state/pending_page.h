@@ -32,6 +32,7 @@ struct pending_page {
     struct consumer_pending *items; /* Points into `base`. NULL while the page is packed. */
     struct consumer_pending *base;
     size_t count, max;
+    size_t holes; /* Of `count`. The first and the last item are never holes. */
     struct pending_slot *slot;
     struct row_key key;
     struct slice packed;            /* The encoded items, to save memory while the page is dirty. */
@@ -47,6 +48,8 @@ void pending_page_enter(struct pending_slot *slot, struct pending *set);
 /* Makes the next flush delete the rows of `count` pages. The slot after them must exist. */
 void pending_page_delete(struct pending_slot *const *slots, size_t count);
 
+/* Loads a page of the cache, and makes it dirty. */
+struct pending_page *pending_page_modify(struct pending_slot *slot);
 /* Reads or unpacks the page. It may evict or pack other pages, unless they are held. */
 struct pending_page *pending_page_load(struct pending_slot *slot);
 /* Returns the page for reading. It is valid until the next call of the store, or for another page.
@@ -58,11 +61,17 @@ static inline struct pending_page *pending_page_read(struct pending_slot *slot)
     return slot->page;
 }
 /* The same for changing it. */
-struct pending_page *pending_page_change(struct pending_slot *slot);
-/* Moves the items of a page from pending_page_change to the start of space for `max` items. */
+static inline struct pending_page *pending_page_change(struct pending_slot *slot)
+{
+    struct pending_page *page = slot->page;
+    if (slot->set == NULL) return page;
+    bool writable = page != NULL && page->items != NULL && page->page.dirty &&
+                    !pages_frozen(slot->set->cache, &page->page);
+    return writable ? page : pending_page_modify(slot);
+}
+/* Closes the holes of a page from pending_page_change, and gives it space for `max` items. */
 void pending_page_resize(struct pending_page *page, size_t max);
-struct pending_summary pending_page_summary(const struct consumer_pending *items, size_t count);
-struct pages *pending_page_cache(const struct pending *set);
+struct pending_summary pending_page_summary(const struct pending_page *page);
 
 /* Returns true if the page is in memory, or if `start` says that its row is (row_cache.h). */
 bool pending_page_available(const struct pending_slot *slot,

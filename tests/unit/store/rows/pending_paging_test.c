@@ -126,7 +126,7 @@ static void step_deliver(void)
         model.cseq++;
         model.status[seq] = UNACKED;
         model.items[seq] =
-            (struct consumer_pending){seq, model.cseq, model.cseq, 0, w.now_ns, -1, 1};
+            (struct consumer_pending){seq, model.cseq, model.cseq, 0, w.now_ns, -1, 1, false};
     }
     deliver(seqs, count, NULL, 0);
 }
@@ -151,7 +151,7 @@ static void step_redeliver(void)
         struct consumer_pending *p = &model.items[seqs[i]];
         if (model.status[seqs[i]] != UNACKED) continue;
         *p = (struct consumer_pending){p->sseq,  ++model.cseq, p->first_cseq,    0,
-                                       w.now_ns, -1,           p->deliveries + 1};
+                                       w.now_ns, -1,           p->deliveries + 1, false};
     }
     deliver(NULL, 0, seqs, count);
 }
