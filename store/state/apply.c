@@ -219,6 +219,7 @@ void apply_command(struct state *s, struct slice payload, uint8_t type, struct r
         a.result.removal = s->removal;
         a.result.deferred = s->deferred;
     }
+    if (s->pending_loads != 0) pending_trim(s);
     finish_command(&a, type);
     if (type != COMMAND_REPLY) report_replies(&a, type);
 }

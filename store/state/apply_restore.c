@@ -320,6 +320,7 @@ static void consumer_settle_missing(struct consumer *c)
     if (c->delivered.sseq > end) c->delivered.sseq = end;
     if (c->ack_floor.sseq > end) c->ack_floor.sseq = end;
     keep_stored(c);
+    c->revive_from = c->given_up.count != 0; /* The backup may have been taken during a revival. */
     PENDING_FOREACH (p, &c->pending) {
         if (!store_has(c->stream->store, p->sseq)) (void)consumer_settle(c, p->sseq);
     }

@@ -351,7 +351,7 @@ static stream_seq first_unacked(const struct consumer *c, uint64_t *first_cseq)
 static void list_unacked(struct latest *list, const struct pending *set, stream_seq upto)
 {
     struct consumer_pending p = {0};
-    while (pending_between(set, p.sseq, upto, &p)) {
+    while (pending_walk(set, p.sseq, &p) && p.sseq <= upto) {
         latest_add(list, p.sseq);
     }
 }

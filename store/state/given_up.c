@@ -20,9 +20,9 @@ void given_up_save(const struct pending *set, stream_seq after, struct writer *w
     uint32_t count = 0;
     stream_seq end = 1;
     writer_u32(w, 0);
-    for (bool more = pending_after(set, after, &next); more; count++) {
+    for (bool more = pending_walk(set, after, &next); more; count++) {
         struct consumer_pending run = next;
-        while ((more = pending_after(set, run.sseq + run.more, &next)) &&
+        while ((more = pending_walk(set, run.sseq + run.more, &next)) &&
                pending_continues(&run, &next)) {
             run.more += 1 + next.more;
         }

@@ -1,7 +1,8 @@
 /* pending.c - see pending.h.
  *
  * Deliveries fill the last page, and acks in order empty the first one from its front. Other acks
- * leave holes, which are closed when the page needs the space. A page that overflows in the middle is split, and small neighbours are merged. */
+ * leave holes, which are closed when the page needs the space. A page that overflows in the middle
+ * is split, and small neighbours are merged. */
 #include "store/state/pending.h"
 
 #include <stdlib.h>
@@ -183,8 +184,8 @@ static struct pending_slot *slot_new(struct pending *set,
 }
 
 /* Counts messages in or, with a negated number, out. */
-static inline void tally(struct pending *set, struct pending_summary *sum, uint64_t messages,
-                         uint32_t deliveries)
+static inline void
+tally(struct pending *set, struct pending_summary *sum, uint64_t messages, uint32_t deliveries)
 {
     set->count += messages;
     set->changed = true;
@@ -256,10 +257,8 @@ static void merge(struct pending *set, size_t index)
     struct pending_slot *right = set->slots[index + 1];
     if (!pending_page_available(left, row_cache_has)) return;
     if (!pending_page_available(right, row_cache_has)) return;
-    if (left->set != NULL) set->cache->held++;
     struct pending_page *to = pending_page_change(left);
     const struct pending_page *from = page_compacted(right);
-    if (left->set != NULL) set->cache->held--;
     pending_page_resize(to, left->summary.items + from->count);
     memcpy(to->items + to->count, from->items, from->count * sizeof *to->items);
     to->count += from->count;
@@ -296,7 +295,8 @@ static struct pending_slot *slot_for_insert(struct pending *set, stream_seq sseq
     if (sseq < slot->from) return slot_new(set, 0, 0, ITEMS_MIN, slot);
     if (index + 1 == set->slot_count && sseq > slot->summary.last) {
         const struct pending_page *page = slot->page;
-        bool full = at_end(page) && page->max >= page_items(set) && slot->summary.items > page->max / 2;
+        bool full =
+            at_end(page) && page->max >= page_items(set) && slot->summary.items > page->max / 2;
         return full ? slot_new(set, index + 1, sseq, page_items(set), slot) : slot;
     }
     if (slot->summary.items < page_items(set)) return slot;
@@ -410,7 +410,9 @@ void pending_put(struct pending *set, struct consumer_pending item)
 }
 
 /* Removes one message of a longer run. */
-static void run_cut(struct pending *set, struct pending_slot *slot, struct consumer_pending *run,
+static void run_cut(struct pending *set,
+                    struct pending_slot *slot,
+                    struct consumer_pending *run,
                     stream_seq sseq)
 {
     struct consumer_pending was = *run;
@@ -440,7 +442,8 @@ static inline bool remove_first(struct pending *set, struct pending_slot *slot)
     return true;
 }
 
-__attribute__((noinline)) static bool remove_any(struct pending *set, stream_seq sseq, struct consumer_pending *out)
+__attribute__((noinline)) static bool
+remove_any(struct pending *set, stream_seq sseq, struct consumer_pending *out)
 {
     size_t index = slot_index(set, sseq);
     struct pending_slot *slot = set->slots[index];
@@ -457,7 +460,8 @@ __attribute__((noinline)) static bool remove_any(struct pending *set, stream_seq
     }
     erase(page, at);
     slot_count(set, slot, UINT64_MAX, p->deliveries);
-    if (index + 1 < set->slot_count && slot->summary.items < page_items(set) / 2) shrunk(set, index);
+    if (index + 1 < set->slot_count && slot->summary.items < page_items(set) / 2)
+        shrunk(set, index);
     return true;
 }
 
@@ -530,6 +534,13 @@ bool pending_between(const struct pending *set,
     if (p->sseq > upto) return false;
     copy_out(set, p, after + 1, out);
     return true;
+}
+
+bool pending_walk(const struct pending *set, stream_seq after, struct consumer_pending *out)
+{
+    bool found = pending_after(set, after, out);
+    if (set->paged != 0) pending_trim(set->home.state);
+    return found;
 }
 
 stream_seq pending_first(const struct pending *set, uint64_t *first_cseq)

@@ -94,10 +94,16 @@ stream_seq pending_first(const struct pending *set, uint64_t *first_cseq);
 /* Returns true if the item is the next message of the run. */
 bool pending_continues(const struct consumer_pending *run, const struct consumer_pending *item);
 
-/* Visits copies of the items after a sequence. The body may change the set. */
+/* Evicts and packs pages to make up for those that look-ups have loaded. Look-ups can't do that:
+ * their caller may hold a subject from the store, or run in one of its callbacks. */
+void pending_trim(struct state *s);
+/* pending_after and pending_trim, for a walk over many pages. */
+bool pending_walk(const struct pending *set, stream_seq after, struct consumer_pending *out);
+
+/* Visits copies of the items after a sequence. The body may change the set. Calls pending_trim. */
 #define PENDING_FOREACH_AFTER(p, set, after)                                                       \
     for (struct consumer_pending p##_copy = {.sseq = (after)}, *(p) = &p##_copy;                   \
-         pending_after((set), (p)->sseq + (p)->more, (p));)
+         pending_walk((set), (p)->sseq + (p)->more, (p));)
 #define PENDING_FOREACH(p, set) PENDING_FOREACH_AFTER (p, set, 0)
 
 /* ---- pages ---- */

@@ -66,9 +66,9 @@ static void get_items(struct pending_page *page, struct reader r, const struct p
             uint64_t zigzag = (flags >> i & 1) != 0 ? reader_varint(&r) : 0;
             fields[i] += zigzag >> 1 ^ (0 - (zigzag & 1));
         }
-        *p = (struct consumer_pending){fields[0],          fields[1],          fields[2],
-                                       fields[3],          (int64_t)fields[4], (int64_t)fields[5],
-                                       (uint32_t)fields[6], false};
+        *p = (struct consumer_pending){
+            fields[0],          fields[1],          fields[2],           fields[3],
+            (int64_t)fields[4], (int64_t)fields[5], (uint32_t)fields[6], false};
         if (p->sseq <= last || p->more > UINT64_MAX - p->sseq) r.bad = true;
         last = p->sseq + p->more;
         predict(fields);
@@ -294,7 +294,7 @@ void pending_page_delete(struct pending_slot *const *slots, size_t count)
 struct pending_page *pending_page_load(struct pending_slot *slot)
 {
     struct pages *cache = slot->set->cache;
-    pages_trim(cache);
+    slot->set->home.state->pending_loads++;
     if (slot->page == NULL) {
         read_row(slot);
     } else {
@@ -302,6 +302,13 @@ struct pending_page *pending_page_load(struct pending_slot *slot)
     }
     slot->set->home.state->work += slot->summary.items / ITEMS_PER_WORK;
     return slot->page;
+}
+
+void pending_trim(struct state *s)
+{
+    for (; s->pending_loads != 0; s->pending_loads--) {
+        pages_trim(row_cache_pages(s->store));
+    }
 }
 
 struct pending_page *pending_page_modify(struct pending_slot *slot)
@@ -328,8 +335,9 @@ void pending_page_resize(struct pending_page *page, size_t max)
 struct pending_summary pending_page_summary(const struct pending_page *page)
 {
     const struct consumer_pending *items = page->items;
-    struct pending_summary sum = {
-        .first = items[0].sseq, .first_cseq = items[0].first_cseq, .items = page->count - page->holes};
+    struct pending_summary sum = {.first = items[0].sseq,
+                                  .first_cseq = items[0].first_cseq,
+                                  .items = page->count - page->holes};
     for (const struct consumer_pending *p = items; p < items + page->count; p++) {
         if (p->hole) continue;
         sum.last = p->sseq + p->more;

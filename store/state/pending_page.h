@@ -50,9 +50,9 @@ void pending_page_delete(struct pending_slot *const *slots, size_t count);
 
 /* Loads a page of the cache, and makes it dirty. */
 struct pending_page *pending_page_modify(struct pending_slot *slot);
-/* Reads or unpacks the page. It may evict or pack other pages, unless they are held. */
+/* Reads or unpacks the page. */
 struct pending_page *pending_page_load(struct pending_slot *slot);
-/* Returns the page for reading. It is valid until the next call of the store, or for another page.
+/* Returns the page for reading. It is valid until the next call of the store.
  */
 static inline struct pending_page *pending_page_read(struct pending_slot *slot)
 {

@@ -122,7 +122,8 @@ static bool load_due(struct stream *s, uint64_t count, struct expiry_entry horiz
 {
     struct ttl *t = &s->apply->ttl;
     if (t->loaded > t->resident.count) t->loaded = t->resident.count;
-    while (t->paged && t->loaded < count && t->stored_from.due_ns <= apply_clock_age(s->state)) {
+    while (t->paged && t->stored_from.due_ns <= apply_clock_age(s->state)) {
+        if (t->loaded >= count && !stored_first(t)) break; /* `loaded` may be too high. */
         bool ahead = !within(t->stored_from, horizon);
         if (ahead && t->pieces_ahead == PIECES_AHEAD) break;
         struct piece piece = piece_from(s, t->stored_from);

@@ -192,6 +192,9 @@ static void read_given_up(struct reading *r, json_t *state)
             json_object_get(json_object_get(state, "pending"), key_of(seqs[i], key)) != NULL)
             continue;
         uint32_t deliveries = redeliveries(r, state, key);
+        /* With fewer, the restore would revive it. */
+        if (deliveries < c->config.max_deliver && c->config.max_deliver <= UINT32_MAX)
+            deliveries = (uint32_t)c->config.max_deliver;
         given_up_add(&c->given_up, (struct given_up_run){seqs[i], delivery_within(c, 0), 1,
                                                          deliveries == 0 ? 1 : deliveries});
     }

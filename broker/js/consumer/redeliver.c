@@ -256,6 +256,7 @@ static void pass_piece(struct js_consumer *jc)
         pass->waits = 0;
         pass->work++;
     }
+    pending_trim(jc->engine->o.state);
     redeliver_exhaust(jc, &x);
     if (!more) {
         pass_end(jc, now);
@@ -320,17 +321,22 @@ void redeliver_changed(struct js_consumer *jc, stream_seq seq)
     struct consumer *c = jc->consumer;
     struct js_pass *pass = &jc->leader.pass;
     struct consumer_pending p;
-    if (jc->leader.scan || !engine_decides(jc) || c->config.ack_policy == ACK_POLICY_FLOW) return;
+    if (!engine_decides(jc) || c->config.ack_policy == ACK_POLICY_FLOW) return;
     if ((pass->active && seq > pass->after) || !pending_find(&c->pending, seq, &p)) return;
     redeliver_trim(jc);
     size_t at = redeliver_place(jc, seq);
     bool listed = at < jc->leader.again_count && jc->leader.again[at] == seq;
     uint64_t due = redeliver_due(jc, &p);
     bool now = due <= env_mono(jc->engine->o.env).ns;
+    if (listed && now) return;
+    if (listed) {
+        jc->leader.again_count--;
+        memmove(jc->leader.again + at, jc->leader.again + at + 1,
+                (jc->leader.again_count - at) * sizeof *jc->leader.again);
+    }
+    if (jc->leader.scan) return;
     /* What is in flight may be this one. */
-    bool unlistable =
-        jc->leader.again_flights != 0 || list_full(jc) || redeliver_over(&c->config, &p);
-    if (listed || (now && unlistable)) {
+    if (now && (jc->leader.again_flights != 0 || list_full(jc) || redeliver_over(&c->config, &p))) {
         jc->leader.scan = true;
     } else if (now) {
         redeliver_push(jc, seq);

@@ -282,6 +282,26 @@ static void the_ttls_of_purged_messages_are_removed_in_pieces(void **state)
     assert_in_range(expiry_work_after_purge(40000), work, 2 * work);
 }
 
+static void expiry_goes_on_after_the_loaded_ttls_were_overwritten(void **state)
+{
+    (void)state;
+    random_state = 1;
+    open_both(GIB(1), LEVEL_PAGED);
+    publish_keys(stream(TTL_STREAM), 0, 10000, SECOND);
+    state_world_flush(&w);
+    state_world_crash(&w);
+    struct stream *s = state_stream(w.state, TEXT("A"), TEXT("S"));
+    w.now_ns += 10 * SECOND;
+    (void)state_world_expire(&w, s, 4096);
+    publish_keys(s, 0, 9000, 1000 * SECOND);
+    publish_keys(s, 0, 9000, 1000 * SECOND);
+    for (int i = 0; i < 20; i++) {
+        (void)state_world_expire(&w, s, 4096);
+    }
+    assert_int_equal(stream_counts(s).msgs, 9000);
+    close_both();
+}
+
 /* ---- schedules ---- */
 
 static void schedules_are_charged_and_the_purged_ones_leave_in_pieces(void **state)
@@ -353,6 +373,7 @@ int main(void)
         cmocka_unit_test(overwritten_keys_leave_no_more_ttl_rows_over_time),
         cmocka_unit_test(messages_expire_alike_whatever_is_in_memory),
         cmocka_unit_test(the_ttls_of_purged_messages_are_removed_in_pieces),
+        cmocka_unit_test(expiry_goes_on_after_the_loaded_ttls_were_overwritten),
         cmocka_unit_test(schedules_are_charged_and_the_purged_ones_leave_in_pieces),
         cmocka_unit_test(cold_keys_of_many_entries_are_read_together),
     };

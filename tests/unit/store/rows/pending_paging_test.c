@@ -150,7 +150,7 @@ static void step_redeliver(void)
     for (uint32_t i = 0; i < count; i++) {
         struct consumer_pending *p = &model.items[seqs[i]];
         if (model.status[seqs[i]] != UNACKED) continue;
-        *p = (struct consumer_pending){p->sseq,  ++model.cseq, p->first_cseq,    0,
+        *p = (struct consumer_pending){p->sseq,  ++model.cseq, p->first_cseq,     0,
                                        w.now_ns, -1,           p->deliveries + 1, false};
     }
     deliver(NULL, 0, seqs, count);
@@ -426,6 +426,64 @@ static void a_revival_continues_after_a_restart(void **state)
     close_both();
 }
 
+static void a_backup_during_a_revival_revives_the_rest(void **state)
+{
+    (void)state;
+    const uint64_t count = (uint64_t)40 * COMMAND_SEQS;
+    static const char config[] = "{\"name\":\"S\"}";
+    struct writer records;
+    fill_pending(count, KIB(256));
+    for (stream_seq seq = 1; seq < count; seq += COMMAND_SEQS) {
+        ack(ACK_EXHAUSTED, every(seq, 1), COMMAND_SEQS);
+    }
+    writer_init(&records, 1);
+    backup_put_consumer(&records, configure(2, 0));
+    for (stream_seq seq = 1; seq <= count; seq++) {
+        backup_put_message(&records,
+                           &(struct store_msg){.seq = seq, .time_ns = 1, .subject = TEXT("S")});
+    }
+    backup_put_end(&records, count, count);
+    delete_stream(the_stream());
+    assert_int_equal(state_world_restore(&w, RESTORE_BEGIN, 0, config, TEXT("")), JS_OK);
+    uint32_t id = the_stream()->id;
+    assert_int_equal(state_world_restore(&w, RESTORE_RECORDS, id, "", writer_all(&records)), JS_OK);
+    assert_int_equal(state_world_restore(&w, RESTORE_FINISH, id, config, TEXT("")), JS_OK);
+    revive_all();
+    small_settle();
+    assert_int_equal(consumer_of(small_stream())->pending.count, count);
+    expect_same_backup();
+    writer_free(&records);
+    close_both();
+}
+
+/* The store tells these consumers of each removed message while it holds a page of its own. */
+static void a_purge_under_many_cold_consumers_evicts_no_page_in_use(void **state)
+{
+    (void)state;
+    open_both(KIB(512), LEVEL_PAGED);
+    struct stream *s = stream("{\"name\":\"S\"}");
+    state_world_fill(&w, s, 2000, "S", "S");
+    (void)configure(1, 0); /* This one lags. */
+    for (int i = 0; i < 40; i++) {
+        char json[100];
+        (void)snprintf(json, sizeof json, "{\"durable_name\":\"c%d\",\"ack_policy\":\"explicit\"}",
+                       i);
+        struct consumer *c = consumer(s, json);
+        for (stream_seq seq = 1; seq < 1000; seq += 250) {
+            assert_int_equal(state_world_deliver(&w, c, seq, seq + 249), JS_OK);
+            state_world_forget(&w);
+        }
+    }
+    small_settle();
+    state_world_crash(&small);
+    while (stream_counts(s).first < 700) {
+        (void)state_world_purge(&w, s, (struct command_purge){.below = 700});
+    }
+    follow();
+    assert_int_equal(stream_consumer(small_stream(), TEXT("c7"))->pending.count, 301);
+    close_both();
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -433,6 +491,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(scattered_acks_stay_within_the_budget_and_need_no_read_on_the_loop),
         cmocka_unit_test(a_flush_writes_only_the_pages_that_changed),
         cmocka_unit_test(a_revival_continues_after_a_restart),
+        cmocka_unit_test(a_backup_during_a_revival_revives_the_rest),
+        cmocka_unit_test(a_purge_under_many_cold_consumers_evicts_no_page_in_use),
     };
     if (argc > 1) seeds = strtoull(argv[1], NULL, 10);
     return cmocka_run_group_tests(tests, NULL, NULL);
