@@ -99,13 +99,20 @@ static void seat_leave(struct audience *a, struct audience_seat *seat)
     if (--seat->bucket->seat_count == 0) free(map_take_u64(&a->buckets, seat->bucket->key));
 }
 
+/* Messages that only its former filters matched may be unacked, and the consumer must learn of
+ * their removal. */
+static bool hears_all(const struct consumer *c)
+{
+    bool unacked = c->pending.count + c->given_up.count != 0;
+    return c->config.filter_count == 0 || (c->refiltered != 0 && unacked);
+}
+
 void audience_add(struct consumer *c)
 {
     struct audience *a = &c->stream->apply->audience;
-    /* Messages that its former filters matched may be pending, and it must learn of their removal.
-     */
-    bool all = c->config.filter_count == 0 || c->refiltered != 0;
+    bool all = hears_all(c);
     CHECK(c->seats == NULL);
+    c->hears_all = all;
     c->seat_count = all ? 1 : c->config.filter_count;
     c->seats = check_alloc(c->seat_count * sizeof *c->seats);
     for (size_t i = 0; i < c->seat_count; i++) {
@@ -127,6 +134,13 @@ void audience_remove(struct consumer *c)
     c->seats = NULL;
     a->consumers--;
     a->found_count = 0;
+}
+
+void audience_narrow(struct consumer *c)
+{
+    if (c->seats == NULL || !c->hears_all || hears_all(c)) return;
+    audience_remove(c);
+    audience_add(c);
 }
 
 void audience_free(struct audience *a)

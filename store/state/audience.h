@@ -23,6 +23,9 @@ struct audience {
 void audience_add(struct consumer *c);
 /* Does nothing for a consumer that wasn't added. */
 void audience_remove(struct consumer *c);
+/* A consumer whose filters changed while it had unacked messages is found for every subject. This
+ * ends that once it has none. It invalidates `found`. */
+void audience_narrow(struct consumer *c);
 void audience_free(struct audience *a);
 /* Returns false if the stream has few consumers. */
 bool audience_many(const struct stream *s);

@@ -77,6 +77,7 @@ struct consumer {
     } delivered, ack_floor;
     struct audience_seat *seats; /* Its filters in the stream's audience. */
     size_t seat_count;
+    bool hears_all;       /* It has one seat, for every subject. */
     uint64_t heard;       /* audience.c's */
     uint16_t refiltered;  /* times that its filters changed, see consumer_stand */
     uint64_t num_pending; /* matching, not delivered for the first time */

@@ -35,6 +35,18 @@ struct consumer_needs consumer_needs_reset(const struct consumer *c, stream_seq 
     return recount(filters_of(&c->config), seq > c->resume ? seq : c->resume + 1);
 }
 
+uint64_t consumer_needs_reads(const struct consumer_needs *needs, const struct store_stream *ss)
+{
+    struct store_counts counts = store_stream_totals(ss);
+    if (!needs->counts || needs->filters.count == 0 || counts.msgs == counts.subjects) return 0;
+    if (needs->policy == DELIVER_BY_START_TIME) return counts.msgs / 2;
+    if (needs->policy != DELIVER_BY_START_SEQUENCE) return 0;
+    if (needs->from <= counts.first || needs->from > counts.last) return 0;
+    uint64_t below = needs->from - counts.first;
+    uint64_t above = counts.last + 1 - needs->from;
+    return below < above ? below : above;
+}
+
 int consumer_needs_prepare(const struct consumer_needs *needs,
                            struct store_stream *ss,
                            struct store_prepare *p)

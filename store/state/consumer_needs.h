@@ -20,6 +20,8 @@ struct consumer_needs consumer_needs_config(const struct consumer_config *config
                                             const struct consumer *existing);
 /* For consumer_reset. */
 struct consumer_needs consumer_needs_reset(const struct consumer *c, stream_seq seq);
+/* Returns about how many messages the count may have to read, because the rows don't tell. */
+uint64_t consumer_needs_reads(const struct consumer_needs *needs, const struct store_stream *ss);
 /* Returns 0, E_AGAIN or E_BUSY, as the functions of store_prepare.h do. */
 NODISCARD int consumer_needs_prepare(const struct consumer_needs *needs,
                                      struct store_stream *ss,

@@ -355,6 +355,7 @@ static void save_given_up(struct save *v, struct consumer *c)
 
 static void save_consumer(struct save *v, struct consumer *c)
 {
+    audience_narrow(c);
     save_given_up(v, c);
     rows_charge_consumer(c);
     save_list(v, c);

@@ -355,6 +355,9 @@ static int finish_consumers(struct state *s)
     for (size_t at = 0; (c = map_next(&s->consumers, &at)) != NULL;) {
         if (c->list_saved && c->latest == NULL) return E_CORRUPT;
         rows_charge_consumer(c);
+        if (c->refiltered == 0) continue;
+        audience_remove(c); /* Its seats depend on its pending messages, which came later. */
+        audience_add(c);
     }
     return 0;
 }

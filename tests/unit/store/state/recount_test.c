@@ -233,6 +233,28 @@ static void a_new_worker_is_not_compared_with_all_others(void **state)
     assert_int_equal(worker(s, 401, "q.7"), JS_CONSUMER_WQ_CONSUMER_NOT_UNIQUE);
 }
 
+static void a_changed_consumer_hears_all_only_while_it_has_unacked_messages(void **state)
+{
+    (void)state;
+    struct stream *s = stream("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    (void)state_world_put(&w, s, "s.old", "");
+    (void)state_world_put(&w, s, "s.old", "");
+    for (unsigned i = 0; i < 40; i++)
+        assert_int_equal(worker(s, i, "s.old"), JS_OK);
+    assert_int_equal(state_world_deliver(&w, stream_consumer(s, TEXT("c0")), 1, 2), JS_OK);
+    for (unsigned i = 0; i < 40; i++)
+        assert_int_equal(worker(s, i, "s.new"), JS_OK);
+    for (stream_seq seq = 1; seq <= 2; seq++) {
+        assert_int_equal(audience_size(s, TEXT("s.old")), 1);
+        assert_int_equal(state_world_delete(&w, s, seq), JS_OK);
+        assert_int_equal(stream_consumer(s, TEXT("c0"))->pending.count, 2 - seq);
+        state_world_flush(&w);
+        if (seq == 1) state_world_crash(&w);
+        s = state_stream(w.state, TEXT("A"), TEXT("S"));
+    }
+    assert_int_equal(audience_size(s, TEXT("s.old")), 0);
+}
+
 static void note_deleted(void *ctx, stream_seq seq)
 {
     *(stream_seq *)ctx += seq;
@@ -256,12 +278,14 @@ static void listing_deleted_messages_skips_whole_blocks(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_long_list_is_counted_in_parts),
-                                       WORLD_TEST(an_earlier_level_counts_the_list_at_once),
-                                       WORLD_TEST(a_watcher_counts_its_copies_after_a_reset),
-                                       WORLD_TEST(a_watcher_keeps_no_copy_of_a_purged_value),
-                                       WORLD_TEST(a_list_is_passed_and_stored_whole),
-                                       WORLD_TEST(a_new_worker_is_not_compared_with_all_others),
-                                       WORLD_TEST(listing_deleted_messages_skips_whole_blocks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_list_is_counted_in_parts),
+        WORLD_TEST(an_earlier_level_counts_the_list_at_once),
+        WORLD_TEST(a_watcher_counts_its_copies_after_a_reset),
+        WORLD_TEST(a_watcher_keeps_no_copy_of_a_purged_value),
+        WORLD_TEST(a_list_is_passed_and_stored_whole),
+        WORLD_TEST(a_new_worker_is_not_compared_with_all_others),
+        WORLD_TEST(a_changed_consumer_hears_all_only_while_it_has_unacked_messages),
+        WORLD_TEST(listing_deleted_messages_skips_whole_blocks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
