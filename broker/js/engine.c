@@ -229,6 +229,7 @@ static void stream_close(struct js_stream *js)
     list_remove(&js->node);
     list_remove(&js->dirty);
     list_remove(&js->copies);
+    list_remove(&js->copy_due);
     list_remove(&js->ahead.node);
     engine_stream_release(js);
 }
@@ -287,7 +288,7 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     (void)m;
     struct js_stream *js = s->engine;
     if (e->leads) e->expiry_dirty = true;
-    if (js->copied) copy_wake(e);
+    if (js->reader_count != 0) copy_wake_readers(js);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);
     if (e->expiry_dirty) engine_wake(e);
 }
@@ -309,7 +310,7 @@ static void on_removed(void *ctx, struct stream *s)
     }
     if (js->copy_blocked) {
         js->copy_blocked = false;
-        copy_wake(e);
+        copy_wake_one(js);
     }
     if (js->awaits_room || s->config.allow_msg_schedules) engine_stream_dirty(js);
     js->awaits_room = false;
@@ -468,6 +469,7 @@ struct engine *engine_new(const struct engine_options *o)
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
     list_init(&e->resumed);
+    list_init(&e->copy_due);
     list_init(&e->rescue.origins);
     list_init(&e->rescue.orphans);
     writer_init(&e->ack_writer, 256);

@@ -26,6 +26,7 @@
 #define CONSUMER_NAMES_PAGE 1024
 #define CONSUMER_LIST_PAGE 256
 #define CONSUMER_SORT_BYTES 256 /* Sorting a name takes as long as sending so many bytes. */
+#define CONSUMER_READS_PER_LOOK 4 /* A scan passes so many messages in the time of one look. */
 #define CONSUMER_NAME_CHARS 8
 #define CONSUMER_SURVEY_NS (4 * NS_PER_S) /* Clients wait 5 s for an answer. */
 
@@ -266,6 +267,12 @@ static void consumer_create_local(struct api_call *c,
     consumer_answer(c, existing);
 }
 
+static bool consumer_shared_prepared(struct api_call *c, const struct consumer_needs *needs)
+{
+    uint64_t reads = consumer_needs_reads(needs, c->stream->store);
+    return api_alone(c, reads / CONSUMER_READS_PER_LOOK) && api_prepare_shared(c, needs);
+}
+
 /* A watcher of a huge bucket must get its answer in time. It then builds its list afterwards. */
 static bool consumer_local_prepared(struct api_call *c, const struct consumer_config *config)
 {
@@ -301,7 +308,7 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
     }
     struct consumer_needs needs =
         consumer_needs_config(config, stream_consumer(c->stream, config->name));
-    if (!api_prepare_shared(c, &needs)) {
+    if (!consumer_shared_prepared(c, &needs)) {
         consumer_config_free(config);
         return;
     }
@@ -578,7 +585,7 @@ void api_consumer_reset(struct api_call *c)
         consumer_answer(c, c->consumer);
         return;
     }
-    if (!api_prepare_shared(c, &needs)) return;
+    if (!consumer_shared_prepared(c, &needs)) return;
     struct command_reset r = {.stream = c->stream->id, .consumer = c->consumer->id, .seq = b.seq};
     entry_put_reset(propose_open(c->engine->o.group, 64), &r);
     api_propose(c, consumer_was_reset);

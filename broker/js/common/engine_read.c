@@ -24,6 +24,16 @@ static void read_ready(struct engine *e, struct js_read *r)
     if (!list_linked(&ja->reading)) list_push_back(&e->readers, &ja->reading);
 }
 
+/* Charges at least the store's work, whatever the request counts itself. */
+static void read_run(struct engine *e, struct js_read *r)
+{
+    uint64_t worked = e->worked;
+    uint64_t work = state_work(e->o.state);
+    r->done(r);
+    worked += JS_LOOK_BYTES * (state_work(e->o.state) - work);
+    if (e->worked < worked) e->worked = worked;
+}
+
 /* Accounts take turns: who asks for much makes others wait for one answer, not for all. */
 void engine_read_more(struct engine *e)
 {
@@ -35,7 +45,7 @@ void engine_read_more(struct engine *e)
         struct js_read *r = CONTAINER_OF(list_pop_front(&ja->later_reads), struct js_read, node);
         if (!list_empty(&ja->later_reads)) list_push_back(&e->readers, &ja->reading);
         e->worked += READ_BYTES;
-        r->done(r);
+        read_run(e, r);
     }
     if (!list_empty(&e->readers)) engine_more(e);
 }

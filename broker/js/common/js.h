@@ -85,6 +85,7 @@ struct js_ahead_seqs {
 struct copy_from {
     struct account *account; /* NULL: it may not have it */
     bool round;              /* its messages would come back */
+    uint32_t stream;         /* The origin's id; 0 if there is none. */
 };
 struct js_stream {
     struct engine *engine;
@@ -109,7 +110,9 @@ struct js_stream {
     struct wheel_entry schedule; /* as leader: the next of its message schedules */
     bool firing;                 /* those due are proposed */
     struct list_node copies;     /* in engine.copying: it has a mirror or sources */
-    bool copied;                 /* another one mirrors it, or has it as a source */
+    struct list_node copy_due;   /* In engine.copy_due: one of its origins may have more. */
+    struct js_stream **readers;  /* Its mirrors and the streams that source it, as of copy_refresh. */
+    size_t reader_count;
     bool copying;                /* a copy into it is in flight */
     bool copy_blocked;           /* the last one was refused */
     size_t copy_at;              /* whose turn among its sources */
@@ -267,7 +270,7 @@ struct engine {
         uint64_t count; /* messages, since: */
         struct mono logged;
     } refused; /* bystander.c */
-    bool copy_due;
+    struct list copy_due; /* js_stream.copy_due */
     bool copy_stale; /* streams came, changed or went: who copies from whom, and copiers, are old */
     bool disk_full;  /* nothing that adds messages is proposed */
     struct list copying;

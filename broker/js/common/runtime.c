@@ -100,6 +100,7 @@ void engine_stream_release(struct js_stream *js)
     free((void *)(uintptr_t)js->ack_head.at);
     free(js->name);
     free(js->origins);
+    free((void *)js->readers);
     map_free(&js->locals);
     free(js);
 }

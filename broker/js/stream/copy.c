@@ -126,10 +126,8 @@ static struct account *copy_account(const struct js_stream *js, size_t nth)
 
 static struct stream *copy_origin(const struct js_stream *js, size_t nth)
 {
-    const struct account *a = js->origins[nth].account;
-    return a == NULL ? NULL
-                     : state_stream(js->engine->o.state, text_of(a->name),
-                                    copy_config(js, nth)->name);
+    uint32_t id = js->origins[nth].stream;
+    return id == 0 ? NULL : state_stream_by_id(js->engine->o.state, id);
 }
 
 static void copy_settle(struct engine *e);
@@ -193,7 +191,10 @@ static void copy_done(struct proposal *p, const void *result)
     js->copying = false;
     js->copy_blocked = r->error != JS_OK;
     e->expiry_dirty = true; /* The command may have started a sweep of the origin. */
-    if (e->started) copy_wake(e);
+    if (e->started && js->stream != NULL) {
+        copy_wake_one(js);
+        copy_wake_readers(js); /* A mirror may have skipped sequences without storing a message. */
+    }
     engine_stream_release(js);
     engine_drop(e);
     free(f);
@@ -227,19 +228,29 @@ static void copy_stream(struct js_stream *js)
 void copy_turn(struct engine *e)
 {
     copy_settle(e);
-    if (!e->copy_due) return;
-    e->copy_due = false;
-    if (!e->leads || e->disk_full) return;
-    LIST_FOREACH (n, &e->copying) {
-        copy_stream(CONTAINER_OF(n, struct js_stream, copies));
+    for (struct list_node *n = NULL; (n = list_pop_front(&e->copy_due)) != NULL;) {
+        if (e->leads && !e->disk_full) copy_stream(CONTAINER_OF(n, struct js_stream, copy_due));
     }
+}
+
+void copy_wake_one(struct js_stream *js)
+{
+    if (!list_linked(&js->copy_due)) list_push_back(&js->engine->copy_due, &js->copy_due);
+    engine_wake(js->engine);
+}
+
+/* Stale readers may have been deleted. copy_settle wakes all streams anyway. */
+void copy_wake_readers(const struct js_stream *js)
+{
+    for (size_t i = 0; !js->engine->copy_stale && i < js->reader_count; i++)
+        copy_wake_one(js->readers[i]);
 }
 
 void copy_wake(struct engine *e)
 {
-    if (e->copiers == 0) return;
-    e->copy_due = true;
-    engine_wake(e);
+    LIST_FOREACH (n, &e->copying) {
+        copy_wake_one(CONTAINER_OF(n, struct js_stream, copies));
+    }
 }
 
 void copy_tick(struct engine *e)
@@ -256,8 +267,21 @@ static void copy_find(struct js_stream *js)
     size_t count = stream_source_count(js->stream);
     free(js->origins);
     js->origins = count == 0 ? NULL : check_alloc(count * sizeof *js->origins);
-    for (size_t i = 0; i < count; i++)
-        js->origins[i].account = copy_account(js, i);
+    js->reader_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct account *a = js->origins[i].account = copy_account(js, i);
+        if (a == NULL) continue;
+        const struct stream *origin =
+            state_stream(js->engine->o.state, text_of(a->name), copy_config(js, i)->name);
+        if (origin != NULL) js->origins[i].stream = origin->id;
+    }
+}
+
+static void add_reader(struct js_stream *origin, struct js_stream *reader)
+{
+    size_t bytes = (origin->reader_count + 1) * sizeof(struct js_stream *);
+    origin->readers = check_realloc((void *)origin->readers, bytes);
+    origin->readers[origin->reader_count++] = reader;
 }
 
 /* Streams are made and changed seldom; then it is worked out anew who is copied from, so that a
@@ -291,16 +315,12 @@ static void copy_settle(struct engine *e)
     }
     if (was + e->copiers == 0) return;
     LIST_FOREACH (n, &e->streams) {
-        CONTAINER_OF(n, struct js_stream, node)->copied = false;
-    }
-    LIST_FOREACH (n, &e->streams) {
         struct js_stream *js = CONTAINER_OF(n, struct js_stream, node);
         for (size_t i = 0; i < stream_source_count(js->stream); i++) {
             struct stream *origin = copy_origin(js, i);
             if (copy_config(js, i)->external_count != 0)
                 js->origins[i].round = copy_goes_round(js, i);
-            if (origin != NULL && origin->engine != NULL)
-                ((struct js_stream *)origin->engine)->copied = true;
+            if (origin != NULL && origin->engine != NULL) add_reader(origin->engine, js);
         }
         js->copy_blocked = false;
     }

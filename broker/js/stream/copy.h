@@ -4,7 +4,10 @@
 #include "broker/js/common/js.h"
 
 void copy_turn(struct engine *e);
+/* These have copy_turn check all streams that copy, this one, or those that copy from this one. */
 void copy_wake(struct engine *e);
+void copy_wake_one(struct js_stream *js);
+void copy_wake_readers(const struct js_stream *js);
 void copy_tick(struct engine *e);
 /* Streams came, changed or went, or what accounts may have of each other. */
 void copy_refresh(struct engine *e);

@@ -207,6 +207,57 @@ static void purges_among_many_consumers_take_turns(void **test)
     assert_int_equal(world_answer.count, 10);
 }
 
+static void a_publish_wakes_only_the_mirrors_of_its_stream(void **test)
+{
+    (void)test;
+    stream("A", "");
+    stream("B", "");
+    stream("MA", ",'mirror':{'name':'A'}");
+    stream("MB", ",'mirror':{'name':'B'}");
+    const struct js_stream *other = state_stream(world->state, TEXT("$G"), TEXT("MB"))->engine;
+    size_t checks = other->copy_at;
+    publish("A", "");
+    assert_holds(request("$JS.API.STREAM.INFO.MA", ""), json("'messages':1"));
+    assert_int_equal(other->copy_at, checks);
+}
+
+/* Each of these counts reads 10,000 messages. */
+static void create_in_the_middle(const char *config)
+{
+    stream("S", ",'subjects':['s.>']");
+    for (unsigned i = 0; i < 20000; i++)
+        (void)publish_with(i % 2 == 0 ? "s.a" : "s.b", NULL, NULL, "");
+    world_turn();
+    inbox_clear(&world_answer);
+    for (unsigned i = 0; i < 20; i++) {
+        char body[300];
+        (void)snprintf(body, sizeof body,
+                       "{'stream_name':'S','config':{'filter_subject':'s.a','opt_start_seq':10000,"
+                       "'deliver_policy':'by_start_sequence',%s}}",
+                       config);
+        (void)publish_with("$JS.API.CONSUMER.CREATE.S", "_INBOX.answer", NULL, json(body));
+    }
+    uint64_t work = state_work(world->state);
+    world_turn();
+    assert_in_range(state_work(world->state) - work, 1, 50000);
+    world_wait(100 * NS_PER_MS);
+    assert_int_equal(world_answer.count, 20);
+    assert_holds(world_answer.body, json("'num_pending':5000"));
+}
+
+static void local_consumers_that_resume_share_the_loop(void **test)
+{
+    (void)test;
+    create_in_the_middle("'ack_policy':'none','mem_storage':true");
+}
+
+static void replicated_consumers_that_resume_take_turns(void **test)
+{
+    (void)test;
+    world_level(LEVEL_SURVEY);
+    create_in_the_middle("'ack_policy':'explicit'");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +266,9 @@ int main(void)
         WORLD_TEST(a_message_for_many_consumers_weighs_more),
         WORLD_TEST(a_message_whose_row_must_be_read_weighs_more),
         WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
+        WORLD_TEST(a_publish_wakes_only_the_mirrors_of_its_stream),
+        WORLD_TEST(local_consumers_that_resume_share_the_loop),
+        WORLD_TEST(replicated_consumers_that_resume_take_turns),
         WORLD_TEST(purges_among_many_consumers_take_turns)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
