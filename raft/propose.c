@@ -148,7 +148,8 @@ struct writer *propose_open(struct group *g, size_t bytes_max)
     if (p->commands != 0 && w->bytes + bytes_max > LIMIT_BATCH_BYTES) (void)seal(g);
     if (w->bytes == 0) {
         size_t first = HEADS_BYTES + bytes_max;
-        writer_grow(w, first < OPEN_BYTES_FIRST ? OPEN_BYTES_FIRST : first);
+        if (first < OPEN_BYTES_FIRST) first = OPEN_BYTES_FIRST;
+        if (w->bytes_max < first) writer_grow(w, first);
         (void)writer_room(w, HEADS_BYTES);
         p->opened = env_mono(g->env);
     }

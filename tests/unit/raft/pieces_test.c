@@ -21,6 +21,7 @@ static int start(void **state)
     w->n[slow].toy.refuse = 1;
     for (unsigned i = 0; i < PIECES; i++)
         raft_world_propose_piece(w, proposer, i);
+    assert_in_range(w->n[proposer].group->propose.writer.bytes_max, 1, KIB(8));
     return 0;
 }
 
