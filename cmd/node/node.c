@@ -14,6 +14,8 @@
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
+#define LAST_FLUSH_NS (5 * NS_PER_MS)
+#define LAST_FLUSH_TRIES 400
 #define CHECK_NS NS_PER_S
 #define IDLE_FLUSH_CHECKS 10
 #define NODE_APPLY_WORK 16384 /* Of state_work between two pauses: about 5 ms. */
@@ -95,7 +97,7 @@ static void apply_resume(struct env_timer *t)
 static int sm_apply(void *ctx, log_index index, log_term term, struct slice payload)
 {
     struct node *n = ctx;
-    if (n->life.phase == PHASE_REPAIRING) return E_AGAIN;
+    if (n->life.phase == PHASE_REPAIRING || (n->closing && !state_paused(n->state))) return E_AGAIN;
     struct store_at at = {.index = index, .term = term};
     if (!state_paused(n->state) && store_busy(n->store)) {
         node_flush_start(&n->flush);
@@ -538,13 +540,26 @@ static void stop_flushed(void *ctx, struct store_at at)
     }
     stop_cluster_done(n);
 }
+/* The next start replays what is not flushed, so a flush or an entry under way may end first. */
+static void stop_flush(struct env_timer *t)
+{
+    struct node *n = CONTAINER_OF(t, struct node, last_flush);
+    bool busy = n->state != NULL && (n->flush.running || state_paused(n->state));
+    if (busy && n->last_flush_tries++ < LAST_FLUSH_TRIES) {
+        env_timer_start(t, LAST_FLUSH_NS);
+        return;
+    }
+    if (n->state != NULL && node_flush_last(&n->flush, stop_flushed, n)) return;
+    stop_flushed(n, (struct store_at){0});
+}
 static void stop_broker_done(void *ctx)
 {
     struct node *n = ctx;
     n->broker = NULL; /* freed; the group still tells of leaders until it is closed */
     if (n->o.closing != NULL) n->o.closing(n->o.ctx);
-    if (n->state != NULL && node_flush_last(&n->flush, stop_flushed, n)) return;
-    stop_flushed(n, (struct store_at){0});
+    n->closing = true;
+    env_timer_init(n->o.env, &n->last_flush, stop_flush);
+    stop_flush(&n->last_flush);
 }
 static void stop_handed_over(void *ctx)
 {

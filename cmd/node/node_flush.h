@@ -23,6 +23,6 @@ void node_flush_start(struct node_flush *f);
 void node_flush_checkpoint(struct node_flush *f);
 /* Our own log is durable so far. */
 void node_flush_log_durable(struct node_flush *f, log_index index);
-/* For a quick next start; without it the log replays, so one under way is enough. False: there is
- * nothing to wait for. */
+/* For a quick next start; without it the log replays, so none starts while one is under way.
+ * False: there is nothing to wait for. */
 bool node_flush_last(struct node_flush *f, void (*done)(void *ctx, struct store_at at), void *ctx);

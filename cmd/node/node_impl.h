@@ -37,6 +37,9 @@ struct node {
     struct node_flush flush;
     struct node_listen listen;
     bool stopping;
+    bool closing;                /* The clients are gone, and apply begins no new entry. */
+    struct env_timer last_flush; /* Waits until the state can be flushed. */
+    unsigned last_flush_tries;
     struct env_timer apply_resume;
     struct node_recovery recovery;
     struct env_timer check;
