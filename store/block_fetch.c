@@ -55,6 +55,7 @@ void block_fetch_finished(struct store *s, unsigned awaited, uint64_t number)
     all->awaited -= awaited;
     if (awaited != 0 && all->awaited == 0) {
         all->rounds++;
+        all->rounds_ended++;
         if (all->ready != NULL) all->ready(all->ready_ctx);
     }
     if (all->loaded != NULL) all->loaded(all->ctx, number);

@@ -20,6 +20,7 @@ struct block_fetches {
     bool for_apply;   /* Set while a store_ready_* call starts reads. */
     unsigned awaited; /* Those reads, of blocks and of pages, that are still under way. */
     unsigned rounds;  /* Times that apply has waited since the store last changed. */
+    uint64_t rounds_ended; /* The same, but never reset. */
     void (*loaded)(void *ctx, uint64_t number);
     void *ctx;
     void (*ready)(void *ctx); /* as store_options has it */

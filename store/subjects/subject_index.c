@@ -333,21 +333,24 @@ bool subject_index_has_row(struct store_stream *ss, uint64_t hash, struct text s
 }
 
 /* Keys often come in order. When apply misses several in one page, one read of the page's range
- * replaces the reads of the following ones. Those that it doesn't cover are read in the next round.
- */
+ * replaces the reads of the following ones. If apply has to wait again before it has passed those,
+ * the range did not cover them, and they are read one by one. */
 void subject_index_fetch_row(struct store_stream *ss, struct text subject)
 {
     struct subject_index *x = index_of(ss);
     const struct block_fetches *fetches = &ss->store->fetches;
-    if (!fetches->for_apply || fetches->rounds != 0) {
+    bool continues = fetches->awaited != 0 && x->range_round == fetches->rounds_ended;
+    if (!fetches->for_apply || (x->skipped != 0 && !continues)) {
         page_fetch_row(ss, subject);
         return;
     }
     const struct subject_page *p = page_at(ss, subject);
-    if (fetches->awaited == 0 || x->missed_page != (uintptr_t)p) x->misses = 0;
+    if (!continues || x->missed_page != (uintptr_t)p) x->misses = 0;
     x->missed_page = (uintptr_t)p;
+    x->range_round = fetches->rounds_ended;
     if (++x->misses < RANGE_MISSES) page_fetch_row(ss, subject);
     if (x->misses == RANGE_MISSES) page_fetch_range(ss, subject, subject_bound(p->high));
+    if (x->misses >= RANGE_MISSES) x->skipped++;
 }
 
 static struct subject_edit load(struct store_stream *ss, uint64_t hash, struct text subject)
@@ -376,6 +379,7 @@ struct subject_edit subject_index_edit(struct store_stream *ss, uint64_t hash, s
 {
     struct pages *ps = &ss->store->pages;
     struct subject_edit e = load(ss, hash, subject);
+    index_of(ss)->skipped -= index_of(ss)->skipped != 0;
     if (e.row == NULL || e.row->epoch != ps->epoch) {
         e.page = subject_page_of(pages_modify(ps, &e.page->page));
         if (e.row != NULL) e.row = subject_page_find(e.page, subject_row_hash(hash), subject);

@@ -16,7 +16,9 @@ struct subject_index {
     uint64_t resident; /* Those of them in memory. If all are, no read is needed. */
     struct subject_shortcuts shortcuts;
     uintptr_t missed_page; /* The page in which apply last missed a row, */
-    unsigned misses;       /* and how often in a row. */
+    unsigned misses;       /* and how often in a row, */
+    uint64_t range_round;  /* and in which of its waits. */
+    unsigned skipped;      /* Rows that were left to a range read, less the changes since. */
 };
 
 /* A row that may be changed, and its page. */
