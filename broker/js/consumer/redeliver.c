@@ -8,9 +8,9 @@
  * list is bounded too: when it overflowed and is used up, the next pass fills it again.
  *
  * A NAK, or more time for one message, needs no pass.
- * Acks that were on their way to the last leader get a moment
- * to reach the new one; no more: leaders that change often must not hold back what waits for its
- * next delivery. So does what that leader decided last, or what was refused comes twice. */
+ *
+ * Acks and deliveries that were on their way to the last leader get a moment to reach the new one.
+ * It is short, so that leaders that change often don't hold redeliveries back. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +25,7 @@
 #define PAUSE_NS_PER_WORK 1000 /* Between passes, so that they take at most 1/20 of the time. */
 #define PIECE_WORK 16384       /* Pages and messages that one piece of a pass checks. */
 #define AGAIN_MAX 16384        /* The length of the list. */
+#define GIVE_UP_WORK 3         /* More for a message that is given up: every node applies that. */
 #define NOTES_DRIFT_NS ((int64_t)NS_PER_S)
 #define FETCH_PAGES 64 /* Read together. */
 #define FETCH_WAIT_NS NS_PER_MS
@@ -160,6 +161,7 @@ static void page_check(struct js_consumer *jc,
             lower(&pass->earliest_ns, due);
         } else if (over) {
             x->seqs[x->count++] = p.sseq;
+            pass->work += GIVE_UP_WORK;
             if (x->count == ARRAY_COUNT(x->seqs)) redeliver_exhaust(jc, x);
             lower(&pass->earliest_ns, now + NS_PER_S);
         } else if (list_full(jc)) {
