@@ -4,7 +4,7 @@
 
 #define HOLD_TICKS 2
 #define FANOUT_MAX 131072 /* Telling so many consumers of a message takes about 10 ms. */
-#define READ_FANOUT 256   /* Reading a row takes as long as telling so many consumers. */
+#define READ_FANOUT 512   /* Reading a row takes as long as telling so many consumers. */
 
 /* Returns the part of the window that so many consumers take. */
 static uint64_t fanout_bytes(const struct engine *e, uint64_t consumers)
