@@ -49,10 +49,19 @@ enum stream_check {
     CHECK_COUNTER = 512,
 };
 
+/* The stream as apply_ready.c expects it after the publishes that it has checked in one round. */
+struct stream_ahead {
+    uint64_t round;
+    int64_t msgs, bytes;
+    stream_seq first;
+    unsigned removals;
+};
+
 struct stream_apply {
     struct stream *stream;
     struct account *account;
     uint32_t checks; /* enum stream_check */
+    struct stream_ahead ahead;
     struct dedup dedup;
     struct ttl ttl;
     struct expiry schedules; /* by entry time; messages that make others then */

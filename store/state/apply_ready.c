@@ -8,6 +8,7 @@
 #include "store/state/apply_ready.h"
 
 #include "store/state/apply.h"
+#include "store/store_query.h"
 
 #define COMMANDS_AHEAD 256  /* Their reads overlap. */
 #define WARM_COMMANDS 32768 /* After so many without a read, the checks stop. */
@@ -26,9 +27,47 @@ static bool id_ready(struct stream *stream, struct text id)
     return dedup_ready_filters(d) && ready;
 }
 
+static bool over_limits(const struct stream_config *config, const struct stream_ahead *a)
+{
+    return (config->max_msgs > 0 && a->msgs > config->max_msgs) ||
+           (config->max_bytes > 0 && a->bytes > config->max_bytes);
+}
+
+/* Checks the oldest messages, which the publish pushes out of a full stream. Their sizes are not
+ * known yet, so each counts as half of the mean. */
+static bool pushed_out_ready(struct stream *stream, const struct command_publish *c)
+{
+    const struct stream_config *config = &stream->config;
+    if (config->discard == DISCARD_NEW || (config->max_msgs <= 0 && config->max_bytes <= 0))
+        return true;
+    struct store_counts counts = stream_counts(stream);
+    struct stream_ahead *a = &stream->apply->ahead;
+    uint64_t round = stream->state->ready.round;
+    if (a->round != round)
+        *a = (struct stream_ahead){round, (int64_t)counts.msgs, (int64_t)counts.bytes, counts.first,
+                                   0};
+    struct store_msg m = {.subject = c->subject, .header = c->header, .body = c->body};
+    bool ready = true;
+    a->msgs++;
+    a->bytes += (int64_t)store_msg_bytes(&m);
+    while (counts.msgs != 0 && a->first <= counts.last && over_limits(config, a) &&
+           a->removals++ < REMOVALS_AHEAD) {
+        if (store_ready_remove(stream->store, a->first)) {
+            a->first = store_seq_from(stream->store, a->first);
+        } else {
+            ready = false;
+        }
+        a->first++;
+        a->msgs--;
+        a->bytes -= (int64_t)(counts.bytes / counts.msgs / 2);
+    }
+    return ready;
+}
+
 static bool message_ready(struct stream *stream, const struct command_publish *c)
 {
     bool ready = store_ready_publish(stream->store, c->subject);
+    if (!pushed_out_ready(stream, c)) ready = false;
     if (c->expect_subject.bytes != 0 && !store_ready_last(stream->store, c->expect_subject))
         ready = false;
     if (c->msg_id.bytes != 0 && dedup_paged(&stream->apply->dedup) && !id_ready(stream, c->msg_id))

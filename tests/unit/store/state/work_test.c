@@ -104,6 +104,23 @@ static void publish(struct stream *s, const struct request *r)
     note_entry();
 }
 
+static void publish_when_full(struct stream *s, const struct request *r)
+{
+    char limit[60];
+    struct writer commands;
+    struct store_counts counts = stream_counts(s);
+    snprintf(limit, sizeof limit, "\"%s\":%d", r->text,
+             (int)(r->flags ? counts.bytes : counts.msgs));
+    update(limit);
+    writer_init(&commands, 0);
+    for (unsigned i = 0; i < 20; i++) {
+        entry_put_publish(&commands,
+                          &(struct command_publish){.stream = s->id, .subject = TEXT("s.hot")});
+    }
+    apply(&commands);
+    assert_true(stream_counts(s).first > 10);
+}
+
 static void change(struct stream *s, const struct request *r)
 {
     w.now_ns += 10 * (int64_t)NS_PER_S;
@@ -309,6 +326,8 @@ static const struct request requests[] = {
     {"expect a subject", publish, "s.g0.1", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
     {"expect a wildcard", publish, "s.g0.*", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
     {"expect an unused wildcard", publish, "s.none.*", PUBLISH_EXPECT_SUBJECT_SEQ, 100},
+    {"publish at max_msgs", publish_when_full, "max_msgs", 0, 100},
+    {"publish at max_bytes", publish_when_full, "max_bytes", 1, 100},
     {"roll up a subject", publish, "s.hot", PUBLISH_ROLLUP_SUBJECT, 50},
     {"roll up a wildcard", publish, "s.*.*", PUBLISH_ROLLUP_SUBJECT, 50},
     {"roll up all", publish, "s.hot", PUBLISH_ROLLUP_ALL, 0},
