@@ -8,7 +8,7 @@
 #include "store/state/consumer_needs.h"
 #include "store/state/purge.h"
 
-#define COPY_BYTES MIB(1) /* What a copy command takes if every message matches. */
+#define COPY_BYTES MIB(1)   /* What a copy command takes if every message matches. */
 #define PIECE_MESSAGES 8192 /* The most that a piece of bulk work removes. */
 
 struct needs {
