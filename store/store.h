@@ -158,12 +158,15 @@ void store_skip_to(struct store_stream *ss, stream_seq last);
 /* E_NOTFOUND when seq holds no message. Nothing is read when the stream's last look-up or append was of its subject and
  * the row knows its size. A message that can't be read any more ends the node: replicas would differ. */
 NODISCARD int store_remove(struct store_stream *ss, stream_seq seq);
-/* Is called at the start of store_remove, and may read the stream. Unlink the node to end it. */
+/* Is called at the start of store_remove, and may read the stream. */
 struct store_watch {
     struct list_node node;
     void (*removing)(struct store_watch *w, stream_seq seq);
 };
 void store_watch(struct store_stream *ss, struct store_watch *w);
+/* Does nothing if the watch has ended, as it does with its stream. */
+void store_unwatch(struct store_stream *ss, struct store_watch *w);
+size_t store_watch_count(const struct store_stream *ss);
 /* Removes all below seq; as fast as whole blocks allow. Unless removed() is NULL, calls it with the
  * sequence and subject of each message. */
 uint64_t store_remove_below(struct store_stream *ss, stream_seq seq,

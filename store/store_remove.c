@@ -73,6 +73,19 @@ static void settle_first(struct store_stream *ss, stream_seq from, bool cold)
 void store_watch(struct store_stream *ss, struct store_watch *w)
 {
     list_push_back(&ss->watches, &w->node);
+    ss->watch_count++;
+}
+
+void store_unwatch(struct store_stream *ss, struct store_watch *w)
+{
+    if (!list_linked(&w->node)) return;
+    list_remove(&w->node);
+    ss->watch_count--;
+}
+
+size_t store_watch_count(const struct store_stream *ss)
+{
+    return ss->watch_count;
 }
 
 int store_remove(struct store_stream *ss, stream_seq seq)

@@ -84,6 +84,7 @@ struct store_stream {
     struct store_cursor own; /* where removals read */
     struct block_window window;
     struct list watches; /* Of struct store_watch. */
+    size_t watch_count;
 };
 
 /* Lazily known, hence apart from a const stream. */

@@ -416,7 +416,8 @@ int consumer_configure(struct consumer *c, struct consumer_config *to)
     *to = (struct consumer_config){0};
     consumer_config_taken(c);
     if (same) return 0;
-    if (c->latest != NULL) list_remove(&c->latest->watch.node); /* It listed by the old filters. */
+    /* It listed by the old filters. */
+    if (c->latest != NULL) store_unwatch(c->latest->ss, &c->latest->watch);
     (void)latest_drop_copies(c->latest, UINT64_MAX);
     c->refiltered++;
     audience_remove(c);

@@ -111,7 +111,7 @@ struct latest *latest_new(struct store *store, struct store_stream *ss)
 void latest_free(struct latest *l)
 {
     if (l == NULL) return;
-    list_remove(&l->watch.node);
+    store_unwatch(l->ss, &l->watch);
     (void)latest_drop_copies(l, UINT64_MAX);
     map_free(&l->copies);
     store_walk_free(l->walk);

@@ -5,6 +5,7 @@
 #define HOLD_TICKS 2
 #define FANOUT_MAX 131072 /* Telling so many consumers of a message takes about 10 ms. */
 #define READ_FANOUT 512   /* Reading a row takes as long as telling so many consumers. */
+#define COPY_FANOUT 8     /* So does a key listing that copies the value which a put replaces. */
 
 /* Returns the part of the window that so many consumers take. */
 static uint64_t fanout_bytes(const struct engine *e, uint64_t consumers)
@@ -49,8 +50,9 @@ void pressure_update(struct engine *e)
 
 size_t pressure_weight(struct stream *s, struct text subject)
 {
-    return audience_size(s, subject) +
-           (store_subject_resident(s->store, subject) ? 0 : READ_FANOUT);
+    size_t read = store_subject_resident(s->store, subject) ? 0 : READ_FANOUT;
+    size_t copies = s->config.max_msgs_per_subject > 0 ? store_watch_count(s->store) : 0;
+    return audience_size(s, subject) + read + COPY_FANOUT * copies;
 }
 
 void pressure_published(struct engine *e, const struct message *m, size_t weight)

@@ -1,5 +1,6 @@
 /* fairness_test.c - one client's requests leave each loop iteration and the log's queue short. */
 #include "broker/js/common/js.h"
+#include "broker/js/stream/pressure.h"
 #include "store/state/level.h"
 #include "store/store_types.h"
 #include "tests/unit/broker/js/js_world.h"
@@ -140,6 +141,22 @@ static void a_message_whose_row_must_be_read_weighs_more(void **test)
     assert_int_equal(crowded, 0); /* The hold ends although nothing was stored. */
 }
 
+static void a_put_during_key_listings_weighs_more(void **test)
+{
+    (void)test;
+    stream("S", ",'subjects':['s.>'],'max_msgs_per_subject':1");
+    fill(100);
+    size_t alone =
+        pressure_weight(state_stream(world->state, TEXT("$G"), TEXT("S")), TEXT("s.1.a"));
+    consumer("S", "w",
+             "'ack_policy':'none','mem_storage':true,'deliver_policy':'last_per_subject',"
+             "'deliver_subject':'to.0','filter_subject':'s.>'");
+    struct stream *s = state_stream(world->state, TEXT("$G"), TEXT("S"));
+    assert_true(pressure_weight(s, TEXT("s.1.a")) > alone + 1);
+    assert_holds(request("$JS.API.CONSUMER.DELETE.S.w", ""), json("'success':true"));
+    assert_int_equal(pressure_weight(s, TEXT("s.1.a")), alone);
+}
+
 static bool on_suspend(struct conn **holder)
 {
     (void)holder;
@@ -265,6 +282,7 @@ int main(void)
         WORLD_TEST(many_watchers_share_the_loop_with_other_work),
         WORLD_TEST(a_message_for_many_consumers_weighs_more),
         WORLD_TEST(a_message_whose_row_must_be_read_weighs_more),
+        WORLD_TEST(a_put_during_key_listings_weighs_more),
         WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
         WORLD_TEST(a_publish_wakes_only_the_mirrors_of_its_stream),
         WORLD_TEST(local_consumers_that_resume_share_the_loop),
