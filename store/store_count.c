@@ -200,7 +200,7 @@ store_count_visit(struct store_stream *ss, stream_seq from, struct filter_set fi
     if (t.total == ss->msgs) return (struct store_visit){count_all_span(ss, from), .bytes_max = 1};
     struct store_span span = tally_span(&t);
     if (!t.unsure || span.to - span.from > store_count_part(ss)) return (struct store_visit){0};
-    return (struct store_visit){span, filters, STORE_NEED_HEADS, UINT64_MAX};
+    return (struct store_visit){span, filters, STORE_NEED_HEADS, UINT64_MAX, NULL};
 }
 
 uint64_t store_count_part(const struct store_stream *ss)

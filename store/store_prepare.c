@@ -55,7 +55,8 @@ static bool block_ready(const struct pass *pass, const struct place *at)
 static bool rows_ready(const struct pass *pass, const struct place *at, stream_seq from)
 {
     struct store_stream *ss = pass->ss;
-    if (pass->visit->need != STORE_NEED_ROWS || subjects_resident(ss)) return true;
+    struct store_stream *of = pass->visit->rows_of != NULL ? pass->visit->rows_of : ss;
+    if (pass->visit->need != STORE_NEED_ROWS || subjects_resident(of)) return true;
     struct store_cursor cursor = {.patient = true};
     struct store_head head;
     uint64_t hash_before = 0;
@@ -65,7 +66,7 @@ static bool rows_ready(const struct pass *pass, const struct place *at, stream_s
         if (store_read_head(ss, at, seq, &cursor, &head) != 0) break;
         if (!filter_set_match(&pass->visit->filters, head.subject)) continue;
         uint64_t hash = subjects_hash(ss, head.subject);
-        if (hash != hash_before && !subjects_ready(ss, hash, head.subject)) ready = false;
+        if (hash != hash_before && !subjects_ready(of, hash, head.subject)) ready = false;
         hash_before = hash;
         ss->store->work.rows++;
     }

@@ -29,7 +29,8 @@ struct store_visit {
     struct store_span span;
     struct filter_set filters;
     enum store_need need;
-    uint64_t bytes_max; /* The operation stops after about this many bytes of messages. */
+    uint64_t bytes_max;           /* The operation stops after about this many bytes of messages. */
+    struct store_stream *rows_of; /* The stream whose rows are needed; NULL for the visited one. */
 };
 
 /* Prepares a scan or a removal of the matching messages in a span. */

@@ -85,9 +85,9 @@ static void need_front(struct needs *n, struct stream *s, stream_seq below)
 static void
 need_matching(struct needs *n, struct stream *s, const struct text *filter, struct store_span span)
 {
-    need_visit(
-        n, s,
-        (struct store_visit){span, filter_set_of(filter, 1), STORE_NEED_ROWS, BULK_SCAN_BYTES});
+    need_visit(n, s,
+               (struct store_visit){span, filter_set_of(filter, 1), STORE_NEED_ROWS,
+                                    BULK_SCAN_BYTES, NULL});
     need_pending(n, s, span);
 }
 
@@ -101,8 +101,9 @@ need_rollup(struct needs *n, struct stream *s, struct text filter, struct store_
         need_matching(n, s, &filter, bulk_scan_span(s, span));
     } else if (!bulk_history_listed(s)) {
         struct filter_set subject = filter_set_of(&filter, 1);
-        need_visit(n, s,
-                   (struct store_visit){span, subject, STORE_NEED_HEADS, bulk_seek_bytes_left(s)});
+        need_visit(
+            n, s,
+            (struct store_visit){span, subject, STORE_NEED_HEADS, bulk_seek_bytes_left(s), NULL});
     }
 }
 
@@ -130,7 +131,7 @@ static void need_count_part(struct needs *n, struct stream *s)
         if (!consumer_counting(c)) continue;
         struct store_span part = consumer_count_part(c);
         struct filter_set filters = filter_set_of(c->config.filters, c->config.filter_count);
-        need_visit(n, s, (struct store_visit){part, filters, STORE_NEED_HEADS, UINT64_MAX});
+        need_visit(n, s, (struct store_visit){part, filters, STORE_NEED_HEADS, UINT64_MAX, NULL});
         return;
     }
 }
@@ -278,6 +279,13 @@ static void copy_needs(struct needs *n, struct reader fields)
         .filters = filter_set_of(source->filters, source->filter_count),
         .need = STORE_NEED_PAYLOADS,
         .bytes_max = source->filter_count == 0 ? COPY_BYTES + COPY_BYTES / 8 : BULK_SCAN_BYTES};
+    need_visit(n, origin, visit);
+    struct store_counts counts = stream_counts(origin);
+    if (source->transform_count != 0 || counts.msgs == 0) return;
+    uint64_t bytes = (counts.bytes / counts.msgs + 1) * (c.max + c.max / 8 + 1);
+    if (bytes < visit.bytes_max) visit.bytes_max = bytes;
+    visit.need = STORE_NEED_ROWS;
+    visit.rows_of = s->store;
     need_visit(n, origin, visit);
 }
 

@@ -180,7 +180,7 @@ static int batch_count(struct direct_answer *a)
     if (rest->from >= rest->to) return 0;
     if (part.to - part.from > most) part.to = part.from + most;
     struct store_visit visit = {part, filter_set_of(&a->want.next_by, 1), STORE_NEED_HEADS,
-                                UINT64_MAX};
+                                UINT64_MAX, NULL};
     int rc = store_prepare_visit(ss, &visit, &d->read.prepare);
     if (rc == 0) rc = store_count_span(ss, part, &a->want.next_by, 1, &count);
     if (rc != 0) return rc;

@@ -435,9 +435,34 @@ static void no_request_reads_on_the_loop(void **state)
     assert_int_equal(failed, 0);
 }
 
+static void a_cold_mirror_reads_its_own_rows_ahead(void **state)
+{
+    (void)state;
+    struct writer commands;
+    state_world_open(&w);
+    writer_init(&commands, 0);
+    entry_put_level(&commands, &(struct command_level){LEVEL_BULK});
+    state_world_apply(&w, &commands);
+    fill(stream("{\"name\":\"S\"," KEYS "}"), SMALL);
+    uint32_t id = stream("{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}")->id;
+    for (unsigned copied = 0; copied < SMALL; copied += 1000) {
+        state_world_flush(&w);
+        state_world_crash(&w);
+        w.waits = true;
+        uint64_t before = store_work(w.store).loop_reads;
+        writer_init(&commands, 0);
+        entry_put_copy(&commands, &(struct command_copy){.stream = id, .max = 1000});
+        state_world_apply(&w, &commands);
+        assert_in_range(store_work(w.store).loop_reads - before, 0, 2); /* Its last leaf. */
+    }
+    assert_int_equal(stream_counts(state_stream_by_id(w.state, id)).msgs, SMALL);
+    state_world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(work_does_not_follow_the_stream),
-                                       cmocka_unit_test(no_request_reads_on_the_loop)};
+                                       cmocka_unit_test(no_request_reads_on_the_loop),
+                                       cmocka_unit_test(a_cold_mirror_reads_its_own_rows_ahead)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
