@@ -260,6 +260,13 @@ static void conn_log_end(struct conn *c)
     conn_complain(c, text);
 }
 
+/* Consumers and peers send messages here until the subscriptions are gone. */
+static void conn_shed_due(struct wheel_entry *e)
+{
+    struct conn *c = CONTAINER_OF(e, struct conn, timer);
+    if (!conn_subs_shed(c)) conn_timer_start(c, NS_PER_MS);
+}
+
 void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
 {
     if (c->state >= CONN_ENDING) return;
@@ -275,7 +282,8 @@ void conn_end(struct conn *c, enum proto_error error, enum close_reason reason)
     wheel_stop(c->listener->wheel, &c->timer);
     wheel_stop(c->listener->wheel, &c->stall);
     list_remove(&c->in_held);
-    (void)conn_subs_shed(c);
+    c->timer.cb = conn_shed_due;
+    conn_shed_due(&c->timer);
     wheel_start_in(c->listener->wheel, &c->deadline, CONN_ENDING_NS_MAX);
     c->paused = false;
     c->sock->ops->resume(c->sock);

@@ -34,6 +34,24 @@ static void subscriptions_are_added_and_dropped_in_parts(void **state)
     assert_int_equal(f->listener->conn_count, 0);
 }
 
+/* Peers send a queue group's messages here as long as its subscription is in the router. */
+static void a_client_that_does_not_read_its_error_loses_all_subscriptions(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_sock *s = client(f, QUIET);
+    for (unsigned i = 0; i < SUBS; i++) {
+        char line[64];
+        size_t bytes = (size_t)snprintf(line, sizeof line, "SUB a.%u q %u\r\n", i, i);
+        while (!fake_feed(s, line, bytes, SIZE_MAX))
+            fake_advance(&f->env, 20 * NS_PER_MS);
+    }
+    s->window = 0;
+    conn_end(s->sock.owner, PROTO_STALE, CLOSE_STALE);
+    fake_advance(&f->env, 100 * NS_PER_MS);
+    assert_int_equal(f->listener->conn_count, 1);
+    assert_int_equal(stats_of(f).subs, 0);
+}
+
 static unsigned changes;
 
 static void count_change(struct router_watch *w)
@@ -77,6 +95,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(subscriptions_are_added_and_dropped_in_parts, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            a_client_that_does_not_read_its_error_loses_all_subscriptions, setup, teardown),
         cmocka_unit_test_setup_teardown(a_wildcard_is_compared_with_the_watches_under_its_prefix,
                                         setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
