@@ -7,32 +7,57 @@
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 
+#define LEADER_CHECK_NS NS_PER_S
+
 struct held_publish {
     struct js_read read;
     struct proposal part;
     struct engine *engine;
-    struct conn *from; /* NULL if it has closed. */
+    struct env_timer leader_check;
+    struct conn *from; /* NULL if it has closed or continues. */
     uint32_t stream;
-    bool surveyed;
+    bool surveyed, proposed;
     struct slice filter;
     struct writer command;
     struct proposal *answer;
     publish_survey_close *close;
 };
 
-/* If the engine has stopped, the publish is dropped without an answer. */
-static void release(struct held_publish *h)
+/* Proposes the publish and lets its client continue. If the engine has stopped, the publish is
+ * dropped without an answer. */
+static void propose(struct held_publish *h)
 {
     struct engine *e = h->engine;
+    h->proposed = true;
+    env_timer_stop(&h->leader_check);
     if (e->started) {
         writer_put(propose_open(e->o.group, h->command.bytes), h->command.base, h->command.bytes);
         h->close(e, h->answer);
-        engine_read_end(&h->read);
     } else if (h->answer != NULL) {
         h->answer->done(h->answer,
                         &(struct apply_result){.error = JS_CLUSTER_NOT_AVAILABLE, .detail = ""});
     }
     if (h->from != NULL) e->o.resume(h->from);
+    h->from = NULL;
+}
+
+/* No survey ends without a leader, and the client's pings and core messages must not wait for one.
+ */
+static void check_leader(struct env_timer *t)
+{
+    struct held_publish *h = CONTAINER_OF(t, struct held_publish, leader_check);
+    if (h->engine->started && h->engine->leader != 0) {
+        env_timer_start(t, LEADER_CHECK_NS);
+    } else {
+        propose(h);
+    }
+}
+
+static void release(struct held_publish *h)
+{
+    struct engine *e = h->engine;
+    if (e->started) engine_read_end(&h->read);
+    if (!h->proposed) propose(h);
     slice_release(&h->filter);
     writer_free(&h->command);
     free(h);
@@ -55,7 +80,7 @@ static void next_step(struct js_read *r)
 {
     struct held_publish *h = CONTAINER_OF(r, struct held_publish, read);
     struct engine *e = h->engine;
-    if (!e->started || h->surveyed) {
+    if (!e->started || h->surveyed || h->proposed) {
         release(h);
         return;
     }
@@ -89,7 +114,7 @@ bool publish_survey_begin(struct js_stream *js,
 {
     struct engine *e = js->engine;
     struct js_account *ja = js->account->engine;
-    if (m->from == NULL || e->o.suspend == NULL || ja == NULL) return false;
+    if (m->from == NULL || e->o.suspend == NULL || ja == NULL || e->leader == 0) return false;
     if (!search_is_long(js->stream, c->expect_subject)) return false;
     struct held_publish *h = check_alloc(sizeof *h);
     *h = (struct held_publish){.read.done = next_step,
@@ -105,6 +130,8 @@ bool publish_survey_begin(struct js_stream *js,
     h->filter = slice_copy(c->expect_subject.at, c->expect_subject.bytes);
     writer_init(&h->command, entry_publish_bytes(c));
     entry_put_publish(&h->command, c);
+    env_timer_init(e->o.env, &h->leader_check, check_leader);
+    env_timer_start(&h->leader_check, LEADER_CHECK_NS);
     engine_hold(e);
     engine_read(ja, &h->read);
     return true;

@@ -3,7 +3,8 @@
  * Apply would have to walk the subjects under that wildcard, and every later command would wait.
  * So the node keeps the publish back, and first has all nodes survey those subjects in parts
  * (store.md 6). It reads nothing from the publisher meanwhile, which keeps that client's messages
- * in order. Thread: loop. */
+ * in order. While the cluster has no leader, the publish is proposed without a survey.
+ * Thread: loop. */
 #pragma once
 
 #include "broker/js/common/js.h"

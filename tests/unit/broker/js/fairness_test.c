@@ -210,6 +210,32 @@ static void a_wide_expectation_is_surveyed_before_its_publish(void **test)
     assert_int_equal(suspended, 0);
 }
 
+static void a_publisher_is_not_suspended_while_nobody_leads(void **test)
+{
+    (void)test;
+    world->engine->o.suspend = on_suspend;
+    world->engine->o.resume = on_resume;
+    world_level(LEVEL_SURVEY);
+    stream("S", ",'subjects':['s.>']");
+    fill(80000);
+    state_wait_for_disk(world->state, true);
+    world->leaderless = true;
+    expect_none("s.*.z");
+    assert_int_equal(suspended, 1);
+    engine_leadership(world->engine, 0, false);
+    world_wait(2 * NS_PER_S);
+    assert_int_equal(suspended, 0);
+    expect_none("s.*.y");
+    assert_int_equal(suspended, 0);
+    state_wait_for_disk(world->state, false); /* This group cannot pause an entry. */
+    world->leaderless = false;
+    engine_leadership(world->engine, WORLD_SELF, true);
+    env_defer(&world->env.base, &world->commit);
+    world_wait(100 * NS_PER_MS);
+    assert_int_equal(world_answer.count, 2);
+    assert_holds(world_answer.body, json("'seq':80002"));
+}
+
 static void purges_among_many_consumers_take_turns(void **test)
 {
     (void)test;
@@ -284,6 +310,7 @@ int main(void)
         WORLD_TEST(a_message_whose_row_must_be_read_weighs_more),
         WORLD_TEST(a_put_during_key_listings_weighs_more),
         WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
+        WORLD_TEST(a_publisher_is_not_suspended_while_nobody_leads),
         WORLD_TEST(a_publish_wakes_only_the_mirrors_of_its_stream),
         WORLD_TEST(local_consumers_that_resume_share_the_loop),
         WORLD_TEST(replicated_consumers_that_resume_take_turns),
