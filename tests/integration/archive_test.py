@@ -2,6 +2,7 @@
 
 import json
 import struct
+from pathlib import Path
 
 import pytest
 
@@ -93,6 +94,21 @@ def test_an_archive_cut_at_every_byte_keeps_pending_and_given_up_messages(client
     assert (again.data, again.reply.split(".")[-5]) == (b"2", "3")
     client.double_ack(again)
     assert client.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == 0
+
+
+def test_a_large_consumer_is_parsed_off_the_loop(env):
+    env.only_gannet()
+    server, count = env.server(), 12_000
+    client = backups.login(server)
+    pending = {str(seq): {"Sequence": seq, "Timestamp": 5} for seq in range(1, count + 1)}
+    state = {"delivered": {"consumer_seq": count, "stream_seq": count}, "pending": pending}
+    config = {"durable_name": "c", "ack_policy": "explicit", "max_ack_pending": -1}
+    messages = b"".join(entry("s", b"", seq) for seq in range(1, count + 1))
+    plain = start(1) + entry("consumers/c", {"config": config, "state": state}) + messages + END
+    data = b"".join(frame(plain[at : at + 60_000]) for at in range(0, len(plain), 60_000))
+    assert restore(client, data, chunk_bytes=60_000)["state"]["messages"] == count
+    assert client.api("CONSUMER.INFO.S.c")["num_ack_pending"] == count
+    assert "restore\n" in [name.read_text() for name in Path(f"/proc/{server.process.pid}/task").glob("*/comm")]
 
 
 def test_snapshots_and_restores_send_advisories(client):

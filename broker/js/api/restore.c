@@ -42,6 +42,10 @@ struct restore {
     struct list queue; /* struct restore_chunk */
     size_t queued_bytes;
     unsigned flights;
+    struct env_job job; /* Runs restore_input_next on the worker. */
+    enum { JOB_NONE, JOB_RUNNING, JOB_DONE } job_state;
+    struct text records; /* What restore_input_next gave, */
+    const char *why;     /* or why it refused. */
     bool resumable;
     bool working; /* restore_work is on the stack. */
     bool stopped;
@@ -70,7 +74,7 @@ static void restore_work(struct restore *r);
 /* Frees a stopped restore once nothing refers to it. */
 static void restore_release(struct restore *r)
 {
-    if (r->flights != 0 || r->working || !r->stopped) return;
+    if (r->flights != 0 || r->job_state == JOB_RUNNING || r->working || !r->stopped) return;
     for (struct list_node *n; (n = list_pop_front(&r->queue)) != NULL;) {
         free(CONTAINER_OF(n, struct restore_chunk, node));
     }
@@ -105,7 +109,7 @@ static void restore_abort(struct restore *r)
 static void restore_silent(struct wheel_entry *w)
 {
     struct restore *r = CONTAINER_OF(w, struct restore, silent);
-    if (r->flights != 0) {
+    if (r->flights != 0 || r->job_state == JOB_RUNNING) {
         wheel_start_in(r->engine->wheel, w, SILENT_NS);
         return;
     }
@@ -119,8 +123,10 @@ static void restore_silent(struct wheel_entry *w)
 
 void restore_free(struct engine *e)
 {
+    if (e->restore_worker != NULL) e->o.env->ops->worker_free(e->restore_worker);
     LIST_FOREACH_SAFE (n, next, &e->restores) {
         struct restore *r = CONTAINER_OF(n, struct restore, node);
+        r->job_state = JOB_NONE;
         restore_stop(r);
         restore_release(r);
     }
@@ -297,6 +303,36 @@ static void restore_finish(struct restore *r, struct text reply)
     writer_free(&w);
 }
 
+static void next_run(struct env_job *job)
+{
+    struct restore *r = CONTAINER_OF(job, struct restore, job);
+    r->why = restore_input_next(&r->input, &r->records);
+}
+
+static void next_done(struct env_job *job)
+{
+    struct restore *r = CONTAINER_OF(job, struct restore, job);
+    r->job_state = JOB_DONE;
+    restore_work(r);
+}
+
+/* Sets `records` or `why`. Returns false if the worker does that, and calls restore_work then. */
+static bool next_records(struct restore *r)
+{
+    struct engine *e = r->engine;
+    if (r->job_state == JOB_NONE && restore_input_slow(&r->input)) {
+        if (e->restore_worker == NULL)
+            e->restore_worker = e->o.env->ops->worker_new(e->o.env, "restore");
+        r->job = (struct env_job){.run = next_run, .done = next_done};
+        r->job_state = JOB_RUNNING;
+        env_submit(e->o.env, e->restore_worker, &r->job);
+        return false;
+    }
+    if (r->job_state == JOB_NONE) next_run(&r->job);
+    r->job_state = JOB_NONE;
+    return true;
+}
+
 /* Proposes the next piece of a chunk. Returns true if that was its last. */
 static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
 {
@@ -307,11 +343,12 @@ static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
     }
     if (!chunk->added) restore_input_add(&r->input, chunk->body);
     chunk->added = true;
-    const char *why = restore_input_next(&r->input, &c.records);
-    if (why != NULL) {
-        restore_refuse(r, chunk->reply, why);
+    if (!next_records(r)) return false;
+    if (r->why != NULL) {
+        restore_refuse(r, chunk->reply, r->why);
         return true;
     }
+    c.records = r->records;
     bool last = !restore_input_more(&r->input);
     note_sources(r, c.records);
     if (last && c.records.bytes == 0) {
@@ -327,7 +364,8 @@ static void restore_work(struct restore *r)
 {
     if (r->working) return;
     r->working = true;
-    while (!r->stopped && r->flights < FLIGHTS_MAX && !list_empty(&r->queue)) {
+    while (!r->stopped && r->flights < FLIGHTS_MAX && r->job_state != JOB_RUNNING &&
+           !list_empty(&r->queue)) {
         struct restore_chunk *chunk =
             CONTAINER_OF(list_first(&r->queue), struct restore_chunk, node);
         if (!restore_piece(r, chunk)) continue;

@@ -95,6 +95,11 @@ const char *restore_input_next(struct restore_input *in, struct text *piece)
     return NULL;
 }
 
+bool restore_input_slow(const struct restore_input *in)
+{
+    return in->archive.consumers_left != 0 && in->plain.bytes >= PIECE_BYTES;
+}
+
 bool restore_input_more(const struct restore_input *in)
 {
     return has_record(in) || s2_frames_ready(&in->framed);

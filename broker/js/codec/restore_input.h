@@ -21,5 +21,8 @@ void restore_input_add(struct restore_input *in, struct text chunk);
 /* Does a bounded amount of work, and sets *piece, which may be empty. It is valid until the next
  * call. Returns NULL, or why the input is refused. */
 const char *restore_input_next(struct restore_input *in, struct text *piece);
+/* Returns true if restore_input_next may have to parse a large consumer, which it does in one go.
+ */
+bool restore_input_slow(const struct restore_input *in);
 /* Returns whether restore_input_next has work left without another chunk. */
 bool restore_input_more(const struct restore_input *in);
