@@ -329,15 +329,21 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
 /* ---- what goes because this came ---- */
 
 /* More than one message is too many only while a sweep follows a lowered limit, and the sweep
- * removes what the allowance leaves. */
+ * removes what the allowance leaves. Each search for the oldest may pass many blocks, so during a
+ * sweep a publish removes only the one message that it displaces. */
 void apply_publish_enforce_subject(struct stream *s, struct text subject)
 {
     struct store_subject row;
-    stream_seq seq;
+    stream_seq seq = 0;
+    bool sweeping = s->apply->sweep_from != 0 && state_level(s->state) >= LEVEL_BULK;
     int rc = store_subject_get(s->store, subject, &row);
     apply_read(rc);
     if (rc != 0) return;
     for (uint64_t i = 0; row.count - i > (uint64_t)s->config.max_msgs_per_subject; i++) {
+        if (i != 0 && sweeping) {
+            bulk_sweep_request(s, seq);
+            return;
+        }
         rc = store_subject_first(s->store, subject, &seq);
         apply_read(rc);
         if (rc == 0 && i >= BULK_ALWAYS && !bulk_allowed(s)) {

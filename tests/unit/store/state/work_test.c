@@ -435,6 +435,27 @@ static void no_request_reads_on_the_loop(void **state)
     assert_int_equal(failed, 0);
 }
 
+static void a_publish_during_a_sweep_removes_one_message(void **state)
+{
+    (void)state;
+    struct writer commands;
+    state_world_open(&w);
+    writer_init(&commands, 0);
+    entry_put_level(&commands, &(struct command_level){LEVEL_BULK});
+    state_world_apply(&w, &commands);
+    struct stream *s = stream("{\"name\":\"S\"," KEYS "}");
+    fill(s, 10 * SMALL);
+    update("\"max_msgs_per_subject\":1");
+    uint64_t before = stream_counts(s).msgs;
+    assert_true(before > 6 * SMALL);
+    (void)state_world_put(&w, s, "s.hot", "");
+    assert_int_equal(stream_counts(s).msgs, before);
+    while (state_world_expire(&w, s, 4096) != 0)
+        continue;
+    assert_int_equal(stream_counts(s).msgs, 5 * SMALL + 1);
+    state_world_close(&w);
+}
+
 static void a_cold_mirror_reads_its_own_rows_ahead(void **state)
 {
     (void)state;
@@ -461,8 +482,10 @@ static void a_cold_mirror_reads_its_own_rows_ahead(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(work_does_not_follow_the_stream),
-                                       cmocka_unit_test(no_request_reads_on_the_loop),
-                                       cmocka_unit_test(a_cold_mirror_reads_its_own_rows_ahead)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(work_does_not_follow_the_stream),
+        cmocka_unit_test(no_request_reads_on_the_loop),
+        cmocka_unit_test(a_publish_during_a_sweep_removes_one_message),
+        cmocka_unit_test(a_cold_mirror_reads_its_own_rows_ahead)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
