@@ -181,15 +181,20 @@ static void expect_none(const char *filter)
     from_client("s.new.b", header);
 }
 
-static void a_wide_expectation_is_surveyed_before_its_publish(void **test)
+static void fill_for_a_survey(void)
 {
-    (void)test;
     world->engine->o.suspend = on_suspend;
     world->engine->o.resume = on_resume;
     world_level(LEVEL_SURVEY);
     stream("S", ",'subjects':['s.>']");
     fill(80000);
     state_wait_for_disk(world->state, true);
+}
+
+static void a_wide_expectation_is_surveyed_before_its_publish(void **test)
+{
+    (void)test;
+    fill_for_a_survey();
     expect_none("s.none.*");
     assert_int_equal(suspended, 0);
     world_turn();
@@ -213,12 +218,7 @@ static void a_wide_expectation_is_surveyed_before_its_publish(void **test)
 static void a_publisher_is_not_suspended_while_nobody_leads(void **test)
 {
     (void)test;
-    world->engine->o.suspend = on_suspend;
-    world->engine->o.resume = on_resume;
-    world_level(LEVEL_SURVEY);
-    stream("S", ",'subjects':['s.>']");
-    fill(80000);
-    state_wait_for_disk(world->state, true);
+    fill_for_a_survey();
     world->leaderless = true;
     expect_none("s.*.z");
     assert_int_equal(suspended, 1);
