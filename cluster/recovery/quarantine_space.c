@@ -5,6 +5,7 @@
 #include "store/base/logger.h"
 
 #define FREE_SHARE 4
+#define NEGLIGIBLE_SHARE 100
 #define STORE_DEPTH 3 /* The deepest files of a store are in log/backup. */
 
 static uint64_t file_bytes(struct env *env, const char *path)
@@ -79,11 +80,13 @@ void quarantine_space_free(const struct quarantine *q, uint64_t bytes)
     names_free(&aside);
 }
 
-static bool space_is_short(const struct quarantine *q)
+/* A store that is negligible beside the free space is worth more as evidence than as space. */
+static bool space_is_needed(const struct quarantine *q, const char *name)
 {
     uint64_t total = 0;
     uint64_t left = 0;
-    return q->env->ops->disk_space(q->env, q->dir, &total, &left) == 0 && left < total / FREE_SHARE;
+    if (q->env->ops->disk_space(q->env, q->dir, &total, &left) != 0) return false;
+    return left < total / FREE_SHARE && quarantine_space_of(q, name) >= left / NEGLIGIBLE_SHARE;
 }
 
 void quarantine_space_trim(const struct quarantine *q)
@@ -93,7 +96,7 @@ void quarantine_space_trim(const struct quarantine *q)
     for (size_t i = 0; rc == 0 && i < aside.count; i++) {
         if (aside.count - i > QUARANTINE_KEPT) {
             (void)delete_aside(q, aside.at[i], "only the newest two are kept");
-        } else if (space_is_short(q)) {
+        } else if (space_is_needed(q, aside.at[i])) {
             (void)delete_aside(q, aside.at[i], "less than a quarter of the disk is free");
         }
     }

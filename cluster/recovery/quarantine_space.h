@@ -14,5 +14,6 @@ void quarantine_space_delete(const struct quarantine *q, const char *name);
 /* Deletes quarantined stores, oldest first, until they have freed `bytes` or none is left. */
 void quarantine_space_free(const struct quarantine *q, uint64_t bytes);
 /* Deletes all but the newest QUARANTINE_KEPT, and those too while less than a quarter of the disk
- * is free. Only for a node that has all data: otherwise they may hold the last copy. */
+ * is free, unless they are smaller than a hundredth of the free space. Only for a node that has all
+ * data: otherwise they may hold the last copy. */
 void quarantine_space_trim(const struct quarantine *q);

@@ -200,7 +200,27 @@ static void the_newest_two_are_kept_while_there_is_space(void **state)
     assert_int_equal(left.count, 2);
     assert_string_equal(left.at[0], "damaged-19700101T000002a");
     names_free(&left);
-    rig.left = 100;
+    rig.left = 99;
+    quarantine_space_trim(&rig.q);
+    assert_int_equal(quarantine_count(&rig.q), 0);
+}
+
+static void a_small_store_is_kept_on_a_disk_that_is_mostly_full(void **state)
+{
+    (void)state;
+    char path[256];
+    struct env_file *file;
+    rig.ops.disk_space = space;
+    put("log");
+    snprintf(path, sizeof path, "%s/jetstream/log/file", rig.dir);
+    assert_int_equal(rig.env->ops->file_open(rig.env, path, ENV_WRITE, &file), 0);
+    assert_int_equal(rig.env->ops->file_truncate(file, 1000), 0);
+    rig.env->ops->file_close(file);
+    assert_int_equal(quarantine_move(&rig.q), 0);
+    rig.left = 200000;
+    quarantine_space_trim(&rig.q);
+    assert_int_equal(quarantine_count(&rig.q), 1);
+    rig.left = 100000;
     quarantine_space_trim(&rig.q);
     assert_int_equal(quarantine_count(&rig.q), 0);
 }
@@ -251,6 +271,7 @@ int main(void)
         TEST(damage_while_it_is_filled_is_not_met_at_each_start),
         TEST(who_was_removed_may_be_taken_back),
         TEST(the_newest_two_are_kept_while_there_is_space),
+        TEST(a_small_store_is_kept_on_a_disk_that_is_mostly_full),
         TEST(only_what_an_earlier_version_quarantined_is_put_back),
         TEST(only_other_voters_have_copies),
     };
