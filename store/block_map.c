@@ -136,9 +136,10 @@ static struct leaf *leaf_at(struct store_stream *ss, stream_seq seq)
     return m->leaves[at];
 }
 
-bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward)
+bool block_map_reaches(struct store_stream *ss, stream_seq *at, bool forward)
 {
     if (!ss->map.durable) return true;
+    stream_seq seq = *at;
     while (block_map_resident(ss, seq)) {
         const struct leaf *l = leaf_at(ss, seq);
         if (forward) {
@@ -150,6 +151,13 @@ bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward)
             seq = l->page.at - 1;
         }
     }
+    *at = seq;
+    return false;
+}
+
+bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward)
+{
+    if (block_map_reaches(ss, &seq, forward)) return true;
     page_fetch_leaf(ss, seq);
     return false;
 }

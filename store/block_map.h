@@ -59,5 +59,8 @@ block_map_read(struct kv *kv, struct key_stream id, stream_seq seq, struct leaf_
 void block_map_adopt(struct store_stream *ss, stream_seq seq, const struct leaf_read *read);
 /* Returns true if finding the leaf of seq needs no read. */
 bool block_map_resident(const struct store_stream *ss, stream_seq seq);
-/* Returns true if block_map_next (forward) or block_map_prev needs no read. Otherwise starts it. */
+/* Returns true if block_map_next (forward) or block_map_prev needs no read. Otherwise moves *at to
+ * the sequence whose leaf is missing. */
+bool block_map_reaches(struct store_stream *ss, stream_seq *at, bool forward);
+/* The same, but starts the read. */
 bool block_map_ready(struct store_stream *ss, stream_seq seq, bool forward);

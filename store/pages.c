@@ -15,6 +15,7 @@ void pages_init(struct pages *ps, uint64_t bytes_max)
 {
     *ps = (struct pages){.bytes_max = bytes_max, .epoch = 1};
     list_init(&ps->lean);
+    list_init(&ps->abandoned);
     list_init(&ps->clean);
     list_init(&ps->dirty);
     list_init(&ps->frozen);
@@ -33,6 +34,7 @@ void pages_close(struct pages *ps)
     free_all(&ps->clean);
     free_all(&ps->dirty);
     free_all(&ps->lean);
+    free_all(&ps->abandoned);
     free_all(&ps->frozen);
     *ps = (struct pages){0};
 }
@@ -77,12 +79,17 @@ void pages_resized(struct pages *ps, struct page *p, uint64_t bytes)
     p->bytes = bytes;
 }
 
-/* Out of its list and of the sums, and freed. */
-static void page_end(struct pages *ps, struct page *p)
+static void unlist(struct pages *ps, struct page *p)
 {
     list_remove(&p->node);
     ps->bytes -= p->bytes;
     if (p->dirty) ps->dirty_bytes -= p->bytes;
+}
+
+/* Out of its list and of the sums, and freed. */
+static void page_end(struct pages *ps, struct page *p)
+{
+    unlist(ps, p);
     p->class->free(p);
 }
 
@@ -94,6 +101,24 @@ void pages_drop(struct pages *ps, struct page *p)
     }
     p->replaced = true;
     p->of = NULL;
+}
+
+void pages_abandon(struct pages *ps, struct page *p)
+{
+    if (pages_frozen(ps, p)) {
+        pages_drop(ps, p);
+        return;
+    }
+    unlist(ps, p);
+    list_push_back(&ps->abandoned, &p->node);
+}
+
+void pages_free_abandoned(struct pages *ps, size_t max)
+{
+    for (; max > 0 && !list_empty(&ps->abandoned); max--) {
+        struct page *p = page_of(list_pop_front(&ps->abandoned));
+        p->class->free(p);
+    }
 }
 
 bool pages_flush_due(const struct pages *ps)

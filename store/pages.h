@@ -59,6 +59,7 @@ struct page {
 struct pages {
     struct list clean, dirty, frozen;
     struct list lean; /* Dirty pages that have been shed. */
+    struct list abandoned; /* Dropped pages that are still to be freed. */
     uint64_t dirty_rows; /* Subject rows that the next flush writes. */
     uint64_t charged;    /* Memory of others, for which clean pages are evicted. */
     uint64_t thaws;      /* Times that frozen pages became clean. */
@@ -88,6 +89,9 @@ struct page *pages_modify(struct pages *ps, struct page *p);
 void pages_resized(struct pages *ps, struct page *p, uint64_t bytes);
 /* The owner has no use for it any more and has forgotten it. */
 void pages_drop(struct pages *ps, struct page *p);
+/* The same for an owner that drops very many: the memory is left to pages_free_abandoned. */
+void pages_abandon(struct pages *ps, struct page *p);
+void pages_free_abandoned(struct pages *ps, size_t max);
 /* Returns true if enough is dirty for a flush. */
 bool pages_flush_due(const struct pages *ps);
 /* The flush takes all that is dirty; nothing may be frozen. */

@@ -18,12 +18,12 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
-#include "store/cleaner.h"
+#include "store/reclaim/cleaner.h"
+#include "store/reclaim/release.h"
 #include "store/store_stream.h"
 #include "store/store_writer.h"
 #include "store/subjects/upgrade.h"
 
-#define GIVE_BACK_PER_FLUSH 16384 /* blocks of deleted streams: 1-2 ms of the loop */
 #define THAW_PAGES 256            /* In one loop iteration: 3 ms if they hold message ids. */
 #define RUNS_MAX 16               /* of files to delete at a time: an unlink of 32 MiB takes 7 ms */
 
@@ -179,6 +179,7 @@ static void job_done(struct env_job *job)
     flush_free(f);
     store_trim(s);
     cleaner_kick(s);
+    release_continue(s);
     upgrade_continue(s);
     if (done != NULL) done(ctx, at);
 }
@@ -219,7 +220,8 @@ static void put_stream(struct store *s, struct flush *f, struct store_stream *ss
                                 .indexed = s->upgraded,
                                 .buckets_moved = ss->subjects.buckets.moved,
                                 .subjects_indexed = ss->subjects.index.count,
-                                .unsummarized = ss->unsummarized};
+                                .unsummarized = ss->unsummarized,
+                                .unreleased = ss->unreleased};
     f->scratch.bytes = 0;
     values_stream_encode(&f->scratch, &row);
     put_row(s, f, keys_stream('T', ss->id), &f->scratch);
@@ -287,7 +289,6 @@ int state_flush_start(struct store *s,
     store_stream_seal_all(s);
     segments_cut(&s->segments, s->block_next);
     s->segment_fill = 0;
-    store_stream_give_back(s, GIVE_BACK_PER_FLUSH);
     s->flush = f;
     f->collecting = true;
     if (collect != NULL) collect(ctx);

@@ -10,7 +10,8 @@
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/checkpoint.h"
-#include "store/cleaner.h"
+#include "store/reclaim/cleaner.h"
+#include "store/reclaim/release.h"
 #include "store/scrub.h"
 #include "store/state_flush.h"
 #include "store/store_count.h"
@@ -35,7 +36,6 @@
                hold every entry of a fast one */
 #define WRITTEN_WINDOW_BYTES MIB(8) /* the same for written blocks, which are forgotten instead */
 #define HOLES_MAX 64                /* a gap in an open block; a longer one seals it */
-#define GIVE_BACK_PER_ENTRY 64      /* blocks of deleted streams, per applied entry */
 #define IDLE_NS (10 * NS_PER_S)
 
 /* ---- open, close ---- */
@@ -135,6 +135,7 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     list_init(&s->buried);
     list_init(&s->writing);
     list_init(&s->old_streams);
+    list_init(&s->releasing);
     page_fetch_init(s);
     row_cache_init(&s->rows);
     damage_init(&s->damages);
@@ -183,6 +184,7 @@ void store_close(struct store *s)
     row_cache_close(&s->rows);
     upgrade_abandon(s);
     cleaner_abandon(s);
+    release_abandon(s);
     checkpoint_abandon(s);
     scrub_abandon(s);
     store_writer_abandon(s);
@@ -231,7 +233,7 @@ void store_del_range(struct store *s, struct text from, struct text until)
 static bool is_dirty(const struct store *s)
 {
     return s->log_at != s->flushed_at || s->pages.dirty_bytes > 0 ||
-           !list_empty(&s->dirty_streams) || !list_empty(&s->zombies) || !list_empty(&s->gone);
+           !list_empty(&s->dirty_streams) || !list_empty(&s->releasing) || !list_empty(&s->gone);
 }
 
 bool store_flush_due(const struct store *s)
@@ -248,7 +250,7 @@ bool store_flush_due(const struct store *s)
 
 bool store_flush_useful(const struct store *s)
 {
-    return s->pages.dirty_bytes > 0 || !list_empty(&s->zombies) || s->more_files;
+    return s->pages.dirty_bytes > 0 || !list_empty(&s->releasing) || s->more_files;
 }
 
 uint64_t store_unwritten(const struct store *s)
@@ -276,7 +278,7 @@ void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes)
     s->fetches.rounds = 0;
     s->log_at += entry_bytes;
     s->applied_when = env_mono(s->env);
-    store_stream_give_back(s, GIVE_BACK_PER_ENTRY);
+    release_continue(s);
     store_trim(s);
 }
 

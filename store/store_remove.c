@@ -4,6 +4,7 @@
  * store.md 5. */
 #include "store/base/err.h"
 #include "store/base/err_exit.h"
+#include "store/reclaim/release.h"
 #include "store/subjects/store_scan.h"
 #include "store/store_stream.h"
 
@@ -201,18 +202,17 @@ static void front_entry(const struct front *f, struct place *p)
 /* All of it goes, and nobody asks what it was: no block is read, no row looked at. */
 static void clear(struct store_stream *ss)
 {
-    struct map_at at;
-    while (block_map_next(ss, ss->first, &at)) {
-        ss->first = leaf_entry_last(block_map_entry(&at)) + 1;
-        block_map_drop(ss, &at);
-        pages_trim(&ss->store->pages);
-    }
+    release_add(ss, ss->first);
+    ss->first = ss->last + 1;
+    /* Earlier versions can't resume a release. */
+    if (!ss->store->upgraded) release_now(ss);
     if (ss->open != NULL) {
         ss->open->live = 0;
         store_stream_seal(ss);
     }
     subjects_clear(ss);
     ss->msgs = ss->bytes = 0;
+    release_continue(ss->store);
 }
 
 uint64_t store_remove_below(struct store_stream *ss,

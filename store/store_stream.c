@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "store/base/err.h"
+#include "store/reclaim/release.h"
 #include "store/store_read.h"
 #include "store/store_writer.h"
 #include "store/subjects/summary.h"
@@ -71,6 +72,7 @@ int store_stream_open(struct store *s, uint32_t account, uint32_t stream, struct
                                      .buckets = {.count = row.buckets, .moved = row.buckets_moved},
                                      .index = {.count = row.subjects_indexed}};
     s->upgraded |= row.indexed;
+    if (row.unreleased != 0) release_add(ss, row.unreleased);
     enlist(ss);
     *out = ss;
     return 0;
@@ -174,6 +176,14 @@ void store_stream_seal_all(struct store *s)
 
 /* ---- deleting ---- */
 
+static void mark_deleted(struct store_stream *ss, stream_seq first)
+{
+    ss->deleted = true;
+    ss->first = UINT64_MAX;
+    list_push_back(&ss->store->zombies, &ss->node);
+    release_add(ss, first);
+}
+
 void store_stream_delete(struct store_stream *ss)
 {
     struct store *s = ss->store;
@@ -184,34 +194,8 @@ void store_stream_delete(struct store_stream *ss)
     if (ss->open != NULL) open_discard(ss);
     store_cursor_close(&ss->own);
     subjects_close(ss);
-    ss->first = 0;
-    list_push_back(&s->zombies, &ss->node);
-    store_stream_give_back(s, 64);
-}
-
-/* True: all of it is given back. */
-static bool give_back(struct store_stream *ss, uint32_t *max)
-{
-    struct map_at at;
-    while (*max > 0) {
-        if (!block_map_next(ss, ss->first, &at)) return true;
-        ss->first = leaf_entry_last(block_map_entry(&at)) + 1; /* where to go on */
-        block_map_drop(ss, &at);
-        --*max;
-    }
-    return false;
-}
-
-void store_stream_give_back(struct store *s, uint32_t max)
-{
-    while (!list_empty(&s->zombies)) {
-        struct store_stream *ss = CONTAINER_OF(list_first(&s->zombies), struct store_stream, node);
-        bool whole = give_back(ss, &max);
-        list_remove(&ss->dirty);
-        if (!whole) return;
-        list_remove(&ss->node);
-        list_push_back(&s->gone, &ss->node);
-    }
+    mark_deleted(ss, ss->first);
+    release_continue(s);
 }
 
 int store_stream_load_zombies(struct store *s)
@@ -223,7 +207,7 @@ int store_stream_load_zombies(struct store *s)
          ops->iter_valid(it) && keys_stream_read(ops->iter_key(it), 'Z', &id); ops->iter_next(it)) {
         struct store_stream *ss = make(s, id.account, id.stream);
         ss->map.durable = true;
-        list_push_back(&s->zombies, &ss->node);
+        mark_deleted(ss, 1);
     }
     int rc = ops->iter_error(it);
     ops->iter_free(it);
@@ -235,6 +219,7 @@ void store_stream_free(struct store_stream *ss)
     list_remove(&ss->node);
     list_remove(&ss->dirty);
     list_remove(&ss->old);
+    list_remove(&ss->releasing);
     store_cursor_close(&ss->own);
     block_map_close(ss);
     subjects_close(ss);

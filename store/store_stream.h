@@ -12,8 +12,6 @@ void store_stream_seal_all(struct store *s);
 uint64_t store_stream_queue(struct store *s, struct tail_block *b);
 /* The entry of a block about to be queued; holes become dead bits. */
 struct leaf_entry store_stream_entry(const struct tail_block *b);
-/* Gives back up to `max` blocks of deleted streams. */
-void store_stream_give_back(struct store *s, uint32_t max);
 /* Streams that were deleted but not given back before the last stop. */
 NODISCARD int store_stream_load_zombies(struct store *s);
 void store_stream_free(struct store_stream *ss);

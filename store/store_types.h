@@ -18,6 +18,7 @@ struct flush;
 struct checkpoint;
 struct scrub;
 struct cleaner;
+struct release_step;
 struct store_writer;
 struct upgrade_step;
 struct row_survey;
@@ -62,6 +63,8 @@ struct store {
     uint64_t budget_bytes;
     struct store_work work;
     bool upgraded;                /* The formats of feature level 4 may be written. */
+    struct list releasing;        /* Streams with dead block map entries. */
+    struct release_step *release; /* NULL: no step is running. */
     struct list old_streams;      /* Streams that upgrade.c may still have to convert. */
     struct upgrade_step *upgrade; /* NULL: no step is running. */
 };
@@ -69,12 +72,14 @@ struct store {
 struct store_stream {
     struct store *store;
     struct key_stream id;
-    struct list_node node, dirty, old;
+    struct list_node node, dirty, old, releasing;
     stream_seq first, last;
     uint64_t msgs, bytes;
     int64_t last_ns;
     uint32_t history;
     stream_seq unsummarized; /* Blocks from here on may lack a summary. 0: none does. */
+    stream_seq unreleased;   /* Dead block map entries may begin here. 0: there are none. */
+    bool deleted;
     struct store_first *head; /* time of the first message, found when asked for */
     struct block_map map;
     struct subjects subjects;
@@ -99,7 +104,8 @@ void store_trim(struct store *s);
 /* The stream's counters differ from their row. */
 static inline void store_dirty(struct store_stream *ss)
 {
-    if (!list_linked(&ss->dirty)) list_push_back(&ss->store->dirty_streams, &ss->dirty);
+    if (!ss->deleted && !list_linked(&ss->dirty))
+        list_push_back(&ss->store->dirty_streams, &ss->dirty);
 }
 
 static inline uint64_t store_stream_number(struct key_stream id)

@@ -8,7 +8,7 @@
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
-#include "store/cleaner.h"
+#include "store/reclaim/cleaner.h"
 
 #define KICK_BYTES                                                                                 \
     KIB(256)               /* queued before writing starts: young deaths are for free until then   \

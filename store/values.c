@@ -87,6 +87,7 @@ void values_stream_encode(struct writer *w, const struct values_stream *s)
     writer_u32(w, s->buckets_moved);
     writer_u64(w, s->subjects_indexed);
     writer_u64(w, s->unsummarized);
+    if (s->unreleased != 0) writer_u64(w, s->unreleased);
 }
 
 int values_stream_decode(struct text value, struct values_stream *out)
@@ -108,6 +109,7 @@ int values_stream_decode(struct text value, struct values_stream *out)
         out->buckets_moved = reader_u32(&r);
         out->subjects_indexed = reader_u64(&r);
         out->unsummarized = reader_u64(&r);
+        if (reader_left(&r) != 0) out->unreleased = reader_u64(&r);
     }
     rc = finish(&r);
     if (rc != 0) return rc;

@@ -43,6 +43,7 @@ struct values_stream {
     uint32_t buckets_moved;
     uint64_t subjects_indexed;
     stream_seq unsummarized;
+    stream_seq unreleased; /* Written only if it is not 0. */
 };
 
 void values_meta_encode(struct writer *w, const struct values_meta *m);

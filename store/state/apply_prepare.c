@@ -6,6 +6,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
 #include "store/state/consumer_needs.h"
+#include "store/state/level.h"
 #include "store/state/purge.h"
 
 #define COPY_BYTES MIB(1)   /* What a copy command takes if every message matches. */
@@ -173,7 +174,7 @@ static void purge_needs(struct needs *n, struct reader fields, bool first)
         struct store_counts counts = stream_counts(s);
         bool whole = span.to > counts.last && c.keep == 0;
         bool holes = counts.msgs != counts.last + 1 - counts.first;
-        if (whole || (c.keep != 0 && holes))
+        if (whole ? state_level(n->state) < LEVEL_BULK : c.keep != 0 && holes)
             need_visit(n, s, (struct store_visit){span, .need = STORE_NEED_MAP, .bytes_max = 1});
         if (!whole) need_front(n, s, span.to);
         return;

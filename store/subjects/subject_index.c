@@ -221,7 +221,7 @@ static const struct page_class index_class = {
 
 static void drop_page(struct subject_page *p)
 {
-    pages_drop(&p->page.of->store->pages, &p->page);
+    pages_abandon(&p->page.of->store->pages, &p->page);
 }
 
 void subject_index_close(struct store_stream *ss)

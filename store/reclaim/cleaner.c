@@ -7,7 +7,7 @@
  *
  * Since liveness is taken from the map when the entry is replaced, a delete can't fall in between
  * (rule 9). The old blocks are dead then; their segment's file goes with the next state flush. */
-#include "store/cleaner.h"
+#include "store/reclaim/cleaner.h"
 
 #include <stdlib.h>
 
