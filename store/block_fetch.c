@@ -127,6 +127,18 @@ static uint64_t window_bytes_max(const struct store *s)
     return bytes < WINDOW_BYTES_MAX ? bytes : WINDOW_BYTES_MAX;
 }
 
+static uint64_t read_cost(const struct leaf_entry *e)
+{
+    return e->bytes < BLOCK_BYTES ? BLOCK_BYTES : e->bytes; /* a read is a read */
+}
+
+static void fetch_for_removal(struct store *s, const struct leaf_entry *e)
+{
+    if (tail_find(&s->tail, e->number) != NULL || damage_known(s, e->number)) return;
+    if (summary_lists_heads(e->summary) || block_cache_has(&s->blocks, e->number)) return;
+    if (under_way(s, e->number) == NULL) (void)fetch(s, e->number, read_cost(e));
+}
+
 /* Thousands of streams that lose a message now and then mustn't have megabytes read for each. */
 static void window_resize(const struct store *s, struct block_window *w)
 {
@@ -135,6 +147,13 @@ static void window_resize(const struct store *s, struct block_window *w)
     w->filled = now;
     if (w->bytes < WINDOW_BYTES_MIN) w->bytes = WINDOW_BYTES_MIN;
     if (w->bytes > window_bytes_max(s)) w->bytes = window_bytes_max(s);
+}
+
+bool block_fetch_ahead(struct store *s, const struct leaf_entry *e)
+{
+    if (s->fetches.ahead_bytes + read_cost(e) > window_bytes_max(s) / 2) return false;
+    fetch_for_removal(s, e);
+    return true;
 }
 
 void block_fetch_front(struct store_stream *ss)
@@ -147,15 +166,12 @@ void block_fetch_front(struct store_stream *ss)
     stream_seq next = ss->first;
     for (uint64_t bytes = 0; bytes < w->bytes && block_map_next(ss, next, &at);) {
         const struct leaf_entry *e = block_map_entry(&at);
-        uint64_t cost = e->bytes < BLOCK_BYTES ? BLOCK_BYTES : e->bytes; /* a read is a read */
         next = leaf_entry_last(e) + 1;
         if (bytes < w->bytes / 4) w->refill = next;
-        bytes += cost;
+        bytes += read_cost(e);
         if (next <= w->end) continue;
         w->end = next;
-        if (tail_find(&s->tail, e->number) != NULL || damage_known(s, e->number)) continue;
-        if (summary_lists_heads(e->summary) || block_cache_has(&s->blocks, e->number)) continue;
-        if (under_way(s, e->number) == NULL) (void)fetch(s, e->number, cost);
+        fetch_for_removal(s, e);
     }
 }
 

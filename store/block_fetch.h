@@ -6,6 +6,7 @@
 #include "store/base/units.h"
 #include "store/block_cache.h"
 
+struct leaf_entry;
 struct store;
 struct store_stream;
 
@@ -42,6 +43,9 @@ bool block_fetch_start(struct store *s, uint64_t number);
 /* The stream's first has left a block of KV_DATA, or moved in it: reads those that go next. Looks at
  * the block map. */
 void block_fetch_front(struct store_stream *ss);
+/* Reads a block for a later piece of a removal. Returns false if so much is under way that apply
+ * would wait for it. */
+bool block_fetch_ahead(struct store *s, const struct leaf_entry *e);
 /* So much of that is still under way that the next entry's removals might overtake it. */
 bool block_fetch_behind(const struct store *s);
 /* Notifies the callers that wait: `awaited` of apply's reads have finished, and so has the read of

@@ -141,6 +141,20 @@ int store_prepare_visit(struct store_stream *ss,
     return end(ss, visit(ss, *v, p));
 }
 
+void store_prepare_ahead(struct store_stream *ss, struct store_span span, struct filter_set filters)
+{
+    struct summary_probe probe;
+    struct map_at at;
+    summary_probe_init(&probe, ss->store->hash_seed, &filters);
+    for (unsigned passed = 0; passed < BLOCKS_PASSED && span.from < span.to; passed++) {
+        if (!block_map_ready(ss, span.from, true) || !block_map_next(ss, span.from, &at)) return;
+        const struct leaf_entry *e = block_map_entry(&at);
+        if (e->first >= span.to) return;
+        if (!summary_excludes(e->summary, &probe) && !block_fetch_ahead(ss->store, e)) return;
+        span.from = leaf_entry_last(e) + 1;
+    }
+}
+
 /* ---- subjects under filters ---- */
 
 /* Surveys the rows up to a limit. Keeps no survey of a walk that proves to be small. */

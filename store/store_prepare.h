@@ -36,6 +36,10 @@ struct store_visit {
 /* Prepares a scan or a removal of the matching messages in a span. */
 NODISCARD int
 store_prepare_visit(struct store_stream *ss, const struct store_visit *v, struct store_prepare *p);
+/* Starts reading blocks that a later removal in the span will need. Nothing waits for them. */
+void store_prepare_ahead(struct store_stream *ss,
+                         struct store_span span,
+                         struct filter_set filters);
 /* Prepares store_count_some, with store_count_part as its limit. */
 NODISCARD int store_prepare_count(struct store_stream *ss,
                                   stream_seq from,

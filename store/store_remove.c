@@ -139,11 +139,9 @@ struct front {
 };
 
 /* One message at the stream's front. */
-static uint32_t front_message(const struct front *f, const struct place *p, stream_seq seq)
+static uint32_t front_message(const struct front *f, stream_seq seq, struct victim v)
 {
     struct store_stream *ss = f->ss;
-    struct victim v;
-    read_victim(ss, p, seq, &v);
     if (f->removed != NULL) f->removed(f->ctx, &(struct store_msg){.seq = seq, .subject = v.subject});
     bool find = subjects_remove(ss, v.hash, v.subject, seq);
     CHECK(!find); /* all older ones of its subject went before */
@@ -158,7 +156,9 @@ static void front_open(const struct front *f, const struct place *p)
     struct tail_block *b = p->tail;
     stream_seq seq = store_read_live(ss, p, ss->first);
     for (; seq != 0 && seq < f->below; seq = store_read_live(ss, p, seq + 1)) {
-        b->live_bytes -= front_message(f, p, seq);
+        struct victim v;
+        read_victim(ss, p, seq, &v);
+        b->live_bytes -= front_message(f, seq, v);
         b->msgs[seq - b->first].dead = true;
         b->live--;
     }
@@ -185,15 +185,42 @@ static bool front_whole(const struct front *f, struct place *p)
     return true;
 }
 
+/* Messages of one block whose subjects' rows are brought into the processor's cache together. */
+struct victims {
+    stream_seq seqs[STORE_PREFETCH_MAX];
+    struct victim victims[STORE_PREFETCH_MAX];
+    size_t count;
+};
+
+/* Returns the next live sequence of the block after the group, or 0. */
+static stream_seq
+read_victims(const struct front *f, const struct place *p, stream_seq seq, struct victims *g)
+{
+    struct store_stream *streams[STORE_PREFETCH_MAX];
+    struct text subjects[STORE_PREFETCH_MAX];
+    for (g->count = 0; g->count < STORE_PREFETCH_MAX && seq != 0 && seq < f->below; g->count++) {
+        read_victim(f->ss, p, seq, &g->victims[g->count]);
+        g->seqs[g->count] = seq;
+        streams[g->count] = f->ss;
+        subjects[g->count] = g->victims[g->count].subject;
+        seq = store_read_live(f->ss, p, seq + 1);
+    }
+    if (g->count > 1) store_prefetch(streams, subjects, g->count);
+    return seq;
+}
+
 static void front_entry(const struct front *f, struct place *p)
 {
     struct store_stream *ss = f->ss;
     if (front_whole(f, p)) return;
     uint32_t live = 0, bytes = 0;
     stream_seq seq = store_read_live(ss, p, ss->first);
-    for (; seq != 0 && seq < f->below; seq = store_read_live(ss, p, seq + 1)) {
-        bytes += front_message(f, p, seq);
-        live++;
+    while (seq != 0 && seq < f->below) {
+        struct victims g;
+        seq = read_victims(f, p, seq, &g);
+        for (size_t i = 0; i < g.count; i++)
+            bytes += front_message(f, g.seqs[i], g.victims[i]);
+        live += (uint32_t)g.count;
     }
     if (live > 0) block_map_shrink(ss, &p->at, live, bytes);
     ss->first = p->last < f->below ? p->last + 1 : f->below;

@@ -13,7 +13,7 @@
 #include "store/state/stream.h"
 
 #define BULK_ALWAYS 8 /* Messages of one subject that a publish removes without an allowance. */
-#define BULK_SCAN_BYTES MIB(8) /* Of the messages that one search for a filter passes. */
+#define BULK_SCAN_BYTES MIB(2) /* Of the messages that one search for a filter passes. */
 
 /* The bulk work that a stream has left. */
 struct bulk {

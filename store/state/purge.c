@@ -4,6 +4,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
 #include "store/state/level.h"
+#include "store/store_prepare.h"
 #include "store/store_query.h"
 
 /* These numbers decide outcomes: changing one needs a new feature level. */
@@ -107,7 +108,11 @@ purge_filtered(struct apply *a, struct stream *s, struct text filter, struct app
     rest.left -= count;
     consumers_follow(s, filter, rest.from);
     if (rest.from < rest.below && rest.left > 0) rest.from = purge_on_from(s, filter, rest.from);
-    if (rest.from < rest.below && rest.left > 0) a->result.rest = rest;
+    if (rest.from >= rest.below || rest.left == 0) return;
+    a->result.rest = rest;
+    /* The readers fetch the next piece's blocks while the piece is committed. */
+    span = purge_span(s, (struct store_span){rest.from, rest.below});
+    if (s->state->waits_for_disk) store_prepare_ahead(s->store, span, filter_set_of(&filter, 1));
 }
 
 bool purge_by_subjects(struct stream *s, const struct command_purge *c)

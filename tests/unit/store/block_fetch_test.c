@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "store/store.h"
+#include "store/store_prepare.h"
 #include "tests/lib/mem_kv.h"
 #include "tests/lib/step_env.h"
 
@@ -124,12 +125,28 @@ static void little_is_read_ahead_of_a_slow_stream(void **state)
     assert_in_range(t.thread_reads, 10, 12);
 }
 
+static void the_next_piece_of_a_purge_is_read_while_apply_goes_on(void **state)
+{
+    (void)state;
+    struct store_visit piece = {{1, 200}, .need = STORE_NEED_HEADS, .bytes_max = UINT64_MAX};
+    struct store_prepare position = {.for_apply = true};
+    assert_true(store_has(t.stream, 1)); /* Its leaf is resident, as after an earlier piece. */
+    store_prepare_ahead(t.stream, (struct store_span){1, MESSAGES}, piece.filters);
+    assert_false(store_reading(t.store));
+    while (read_one())
+        continue;
+    assert_in_range(t.thread_reads, 50, 100);
+    assert_int_equal(store_prepare_visit(t.stream, &piece, &position), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(limits_evict_without_a_read_on_the_loop, setup, teardown),
         cmocka_unit_test_setup_teardown(age_evicts_without_a_read_on_the_loop, setup, teardown),
         cmocka_unit_test_setup_teardown(little_is_read_ahead_of_a_slow_stream, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_next_piece_of_a_purge_is_read_while_apply_goes_on,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
