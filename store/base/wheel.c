@@ -15,6 +15,7 @@
 #define DIGIT_BITS 6
 #define SLOTS 64
 #define LEVELS 11 /* 66 bits: every tick fits */
+#define TURN_CALLBACKS 2048
 
 struct wheel {
     struct env *env;
@@ -103,25 +104,36 @@ static void cascade(struct wheel *w, struct list *from)
     }
 }
 
+/* Returns false if entries are left in `firing`. */
+static bool fire(struct wheel *w, unsigned *left)
+{
+    for (; *left > 0 && !list_empty(&w->firing); --*left) {
+        struct wheel_entry *e = CONTAINER_OF(list_pop_front(&w->firing), struct wheel_entry, node);
+        e->cb(e);
+    }
+    return list_empty(&w->firing);
+}
+
 static void turn(struct env_timer *t)
 {
     struct wheel *w = CONTAINER_OF(t, struct wheel, timer);
     uint64_t until = env_mono(w->env).ns >> TICK_SHIFT;
-    unsigned level, slot;
+    unsigned level, slot, left = TURN_CALLBACKS;
     uint64_t tick;
     w->armed = UINT64_MAX;
     w->running = true;
-    while (next_slot(w, &level, &slot, &tick) && tick <= until) {
+    while (fire(w, &left) && next_slot(w, &level, &slot, &tick) && tick <= until) {
         w->now = tick;
         w->used[level] &= ~(UINT64_C(1) << slot);
         cascade(w, &w->slots[level][slot]);
-        for (struct list_node *n; (n = list_pop_front(&w->firing)) != NULL;) {
-            struct wheel_entry *e = CONTAINER_OF(n, struct wheel_entry, node);
-            e->cb(e);
-        }
     }
     w->running = false;
-    if (next_slot(w, &level, &slot, &tick)) arm(w, tick);
+    if (!list_empty(&w->firing)) {
+        w->armed = w->now;
+        env_timer_start(&w->timer, 1); /* libuv would run a delay of 0 before it polls. */
+    } else if (next_slot(w, &level, &slot, &tick)) {
+        arm(w, tick);
+    }
 }
 
 struct wheel *wheel_new(struct env *env)

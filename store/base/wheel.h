@@ -1,5 +1,6 @@
 /* wheel.h - timing wheel for very many deadlines with one env_timer behind them. Entries are embedded;
- * a deadline fires up to 5 ms late, never early.
+ * a deadline fires up to 5 ms late, never early. Thousands that are due together are spread over
+ * several iterations of the loop, and so may be later.
  * Source: Varghese and Lauck, Hashed and hierarchical timing wheels, 1987. */
 #pragma once
 

@@ -68,6 +68,12 @@ static int teardown(void **state)
     return 0;
 }
 
+static void count_fired(struct wheel_entry *e)
+{
+    (void)e;
+    fired++;
+}
+
 static void on_time(struct wheel_entry *e)
 {
     fired++;
@@ -148,6 +154,26 @@ static void past_and_moved_deadlines_count(void **state)
     assert_int_equal(fired, 2);
 }
 
+static void very_many_deadlines_are_spread_over_iterations(void **state)
+{
+    (void)state;
+    static struct wheel_entry entries[10000];
+    struct wheel_entry later = {.cb = count_fired};
+    for (size_t i = 0; i < ARRAY_COUNT(entries); i++) {
+        entries[i] = (struct wheel_entry){.cb = count_fired};
+        wheel_start_in(wheel, &entries[i], NS_PER_S);
+    }
+    while (fired == 0)
+        advance(fake.due_ns);
+    assert_in_range(fired, 1, ARRAY_COUNT(entries) / 2);
+    wheel_stop(wheel, &entries[ARRAY_COUNT(entries) - 1]);
+    wheel_start_in(wheel, &later, 60 * NS_PER_S);
+    advance(fake.now_ns + 10 * NS_PER_MS);
+    assert_int_equal(fired, ARRAY_COUNT(entries) - 1);
+    advance(fake.now_ns + 61 * NS_PER_S);
+    assert_int_equal(fired, ARRAY_COUNT(entries));
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -157,6 +183,7 @@ int main(void)
         CASE(entry_starts_itself_again),
         CASE(entry_stops_another_that_is_due_too),
         CASE(past_and_moved_deadlines_count),
+        CASE(very_many_deadlines_are_spread_over_iterations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
