@@ -23,7 +23,6 @@
 #define API_SETTLE_NS (3 * NS_PER_S) /* Then the answer is sent while removals continue. */
 #define API_CALL_BYTES KIB(4) /* A request takes as long as sending so many bytes, */
 #define API_BODY_FACTOR 16    /* and as many bytes of JSON so many times longer. */
-#define API_LOOKS_FEW 1024 /* of a command; they take 0.3 ms at most */
 
 /* clang-format off */
 static const struct api_endpoint api_endpoints[] = {

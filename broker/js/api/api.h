@@ -95,6 +95,7 @@ void api_fail(struct api_call *c, int code, const char *detail);
 /* Before a command for which every node looks at so many subjects or streams. Where they are many
  * an account has one such command on its way, so that others come in between. False: c is run
  * again. */
+#define API_LOOKS_FEW 1024 /* of a command; they take 0.3 ms at most */
 NODISCARD bool api_alone(struct api_call *c, uint64_t looks);
 /* Proposes what was written since propose_open; done gets the call back by its proposal. NULL: that
  * it was done is the whole answer (api_success). */

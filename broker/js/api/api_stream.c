@@ -18,6 +18,7 @@
 
 #define STREAM_NAMES_PAGE 1024
 #define STREAM_LIST_PAGE 256
+#define STREAMS_IN_FLIGHT 128 /* Assumed, since only applied streams can be counted. */
 
 /* ---- create, update ---- */
 
@@ -38,6 +39,20 @@ static void stream_updated(struct api_call *c, const struct apply_result *r)
     api_end(c, &a);
 }
 
+/* Estimates the subjects that apply compares when it checks the config for overlaps. */
+static uint64_t overlap_looks(const struct api_call *c, const struct stream_config *config)
+{
+    struct text account = text_of(c->account->account->name);
+    uint64_t further = config->subject_count == 0 ? 0 : config->subject_count - 1;
+    uint64_t looks = further * STREAMS_IN_FLIGHT;
+    const struct stream *s = NULL;
+    for (size_t i = 0; looks <= API_LOOKS_FEW; i++) {
+        if ((s = state_stream_nth(c->engine->o.state, account, i)) == NULL) break;
+        looks += further + (s->config.subject_count == 0 ? 1 : s->config.subject_count);
+    }
+    return looks;
+}
+
 static void stream_propose(struct api_call *c,
                            enum command_type type,
                            const struct stream_config *config,
@@ -47,7 +62,7 @@ static void stream_propose(struct api_call *c,
     struct json_out j;
     struct text account = text_of(c->account->account->name);
     if (!api_limits_tier(c, config->num_replicas)) return;
-    if (!api_alone(c, state_stream_count(c->engine->o.state, account))) return;
+    if (!api_alone(c, overlap_looks(c, config))) return;
     writer_init(&w, 1024);
     json_out_init(&j, &w, false);
     stream_config_encode(config, &j, NULL);

@@ -250,6 +250,26 @@ static void purges_among_many_consumers_take_turns(void **test)
     assert_int_equal(world_answer.count, 10);
 }
 
+static void creates_of_streams_with_many_subjects_take_turns(void **test)
+{
+    (void)test;
+    inbox_clear(&world_answer);
+    for (unsigned i = 0; i < 10; i++) {
+        char subject[64];
+        char body[1000];
+        int at = snprintf(body, sizeof body, "{'name':'S%u','subjects':['s.%u'", i, i);
+        for (unsigned k = 0; k < 20; k++)
+            at += snprintf(body + at, sizeof body - (size_t)at, ",'s.%u.%u.*'", i, k);
+        (void)snprintf(body + at, sizeof body - (size_t)at, "]}");
+        (void)snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.S%u", i);
+        (void)publish_with(subject, "_INBOX.answer", NULL, json(body));
+    }
+    world_turn();
+    assert_int_equal(world_answer.count, 1);
+    world_wait(50 * NS_PER_MS);
+    assert_int_equal(state_stream_count(world->state, TEXT("$G")), 10);
+}
+
 static void a_publish_wakes_only_the_mirrors_of_its_stream(void **test)
 {
     (void)test;
@@ -311,6 +331,7 @@ int main(void)
         WORLD_TEST(a_put_during_key_listings_weighs_more),
         WORLD_TEST(a_wide_expectation_is_surveyed_before_its_publish),
         WORLD_TEST(a_publisher_is_not_suspended_while_nobody_leads),
+        WORLD_TEST(creates_of_streams_with_many_subjects_take_turns),
         WORLD_TEST(a_publish_wakes_only_the_mirrors_of_its_stream),
         WORLD_TEST(local_consumers_that_resume_share_the_loop),
         WORLD_TEST(replicated_consumers_that_resume_take_turns),
