@@ -581,6 +581,7 @@ void engine_free(struct engine *e)
     engine_frames_free(e);
     ordered_free(e);
     reply_rescue_free(e);
+    if (e->archive_worker != NULL) e->o.env->ops->worker_free(e->archive_worker);
     snapshot_send_free(e);
     restore_free(e);
     api_free(e);

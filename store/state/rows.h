@@ -23,6 +23,9 @@ void rows_page_out(struct consumer *c);
  * linked into the stream under that id (0 in a row: never). E_CORRUPT: nothing was made. */
 void rows_put_consumer(struct writer *w, const struct consumer *c);
 NODISCARD int rows_get_consumer(struct stream *s, struct reader *r, uint32_t id);
+/* Reads such a row into a consumer of no stream. The caller frees its config and its pending
+ * messages, also after an error. Thread: any. Errors: E_CORRUPT. */
+NODISCARD int rows_get_detached(struct reader *r, struct consumer *out);
 /* Encodes a replicated consumer's config, so that a flush of many consumers only copies it. Call it
  * after every change of the config. */
 void rows_config_changed(struct consumer *c);

@@ -193,9 +193,9 @@ static int load_schedule(struct state *s, struct text key, struct reader *r)
     return 0;
 }
 
-static void load_pending(struct consumer *c, struct reader *r)
+static void load_pending(struct consumer *c, struct reader *r, uint32_t level)
 {
-    uint32_t count = reader_u32(r), level = state_level(c->stream->state);
+    uint32_t count = reader_u32(r);
     stream_seq last = 0;
     if (count > reader_left(r) / 20) r->bad = true; /* the least that an entry takes */
     for (uint32_t i = 0; i < count && !r->bad; i++) {
@@ -227,17 +227,30 @@ static void load_numbers(struct consumer *c, struct reader *r)
 
 /* The config stands behind the rest, but the consumer is made of it: the numbers are read into one
  * that isn't linked yet. */
+static int load_members(struct consumer *c, struct reader *r, uint32_t level)
+{
+    load_numbers(c, r);
+    load_pending(c, r, level);
+    struct text json = reader_text32(r);
+    c->refiltered = reader_left(r) > 0 ? reader_u16(r) : 0;
+    return r->bad ? E_CORRUPT : consumer_config_read(json, &c->config);
+}
+
+int rows_get_detached(struct reader *r, struct consumer *out)
+{
+    *out = (struct consumer){.created_ns = reader_i64(r)};
+    int rc = load_members(out, r, LEVEL_NEWEST);
+    out->name = consumer_config_name(&out->config);
+    return rc;
+}
+
 int rows_get_consumer(struct stream *stream, struct reader *r, uint32_t id)
 {
     struct consumer_config none = {0};
     int64_t created_ns = reader_i64(r);
     struct consumer *c = consumer_new(stream, &none, created_ns);
     c->id = id;
-    load_numbers(c, r);
-    load_pending(c, r);
-    struct text json = reader_text32(r);
-    c->refiltered = reader_left(r) > 0 ? reader_u16(r) : 0;
-    int rc = r->bad ? E_CORRUPT : consumer_config_read(json, &c->config);
+    int rc = load_members(c, r, state_level(stream->state));
     consumer_config_taken(c);
     if (rc != 0 || stream_consumer(stream, c->name) != NULL) {
         consumer_free(c);

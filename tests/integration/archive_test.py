@@ -108,7 +108,7 @@ def test_a_large_consumer_is_parsed_off_the_loop(env):
     data = b"".join(frame(plain[at : at + 60_000]) for at in range(0, len(plain), 60_000))
     assert restore(client, data, chunk_bytes=60_000)["state"]["messages"] == count
     assert client.api("CONSUMER.INFO.S.c")["num_ack_pending"] == count
-    assert "restore\n" in [name.read_text() for name in Path(f"/proc/{server.process.pid}/task").glob("*/comm")]
+    assert "archive\n" in [name.read_text() for name in Path(f"/proc/{server.process.pid}/task").glob("*/comm")]
 
 
 def test_snapshots_and_restores_send_advisories(client):

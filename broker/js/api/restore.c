@@ -123,7 +123,6 @@ static void restore_silent(struct wheel_entry *w)
 
 void restore_free(struct engine *e)
 {
-    if (e->restore_worker != NULL) e->o.env->ops->worker_free(e->restore_worker);
     LIST_FOREACH_SAFE (n, next, &e->restores) {
         struct restore *r = CONTAINER_OF(n, struct restore, node);
         r->job_state = JOB_NONE;
@@ -321,11 +320,9 @@ static bool next_records(struct restore *r)
 {
     struct engine *e = r->engine;
     if (r->job_state == JOB_NONE && restore_input_slow(&r->input)) {
-        if (e->restore_worker == NULL)
-            e->restore_worker = e->o.env->ops->worker_new(e->o.env, "restore");
         r->job = (struct env_job){.run = next_run, .done = next_done};
         r->job_state = JOB_RUNNING;
-        env_submit(e->o.env, e->restore_worker, &r->job);
+        env_submit(e->o.env, engine_archive_worker(e), &r->job);
         return false;
     }
     if (r->job_state == JOB_NONE) next_run(&r->job);

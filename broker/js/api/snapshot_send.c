@@ -39,6 +39,7 @@
 #define REPAIR_NS (4 * NS_PER_S) /* less than clients wait */
 #define REPAIR_LOOK_NS (50 * NS_PER_MS)
 #define SNAPSHOT_ID_CHARS 8
+#define CONSUMERS_INLINE_BYTES KIB(64) /* More of their records are translated on a worker. */
 
 struct snapshot {
     struct list_node node;
@@ -58,6 +59,8 @@ struct snapshot {
     uint64_t messages, index;
     struct writer ready, records, consumers; /* not sent yet; not framed; behind the messages */
     size_t sent, unanswered, chunk, window;
+    struct env_job translation;
+    bool translating; /* A worker owns the three writers. */
     bool archive;
     bool complete; /* all is in ready */
     char deliver[LIMIT_SUBJECT_BYTES + 1], ack_subject[2 * LIMIT_NAME_BYTES + 64];
@@ -178,6 +181,7 @@ static void snapshot_damaged(struct snapshot *s)
 static void snapshot_run(struct snapshot *s)
 {
     size_t turn = 0;
+    if (s->translating) return;
     if (list_linked(&s->read.node)) {
         snapshot_timer(s, SILENT_NS);
         return;
@@ -280,13 +284,45 @@ static void snapshot_put_start(struct snapshot *s, bool consumers)
     s->archive = state_level(s->engine->o.state) >= LEVEL_BACKUP;
     if (s->archive) {
         archive_put_start(&s->records, stream, consumers, env_wall_ns(s->engine->o.env));
-        return;
+    } else {
+        backup_put_head(&s->records);
     }
-    backup_put_head(&s->records);
     LIST_FOREACH (n, &stream->consumer_list) {
         if (consumers)
             backup_put_consumer(&s->consumers, CONTAINER_OF(n, struct consumer, in_stream));
     }
+}
+
+static void translation_run(struct env_job *job)
+{
+    struct snapshot *s = CONTAINER_OF(job, struct snapshot, translation);
+    archive_put_consumers(&s->records, writer_all(&s->consumers), s->advisory.start_ns);
+    writer_free(&s->consumers);
+    if (s->records.bytes < FRAME_BYTES) return;
+    snapshot_frame(s);
+    writer_free(&s->records);
+    writer_init(&s->records, FRAME_BYTES);
+}
+
+static void translation_done(struct env_job *job)
+{
+    struct snapshot *s = CONTAINER_OF(job, struct snapshot, translation);
+    s->translating = false;
+    if (s->engine->started) snapshot_start(s);
+}
+
+/* Turns the consumers' records into the archive's JSON, which takes ten times as long as making
+ * them. Then it starts the transfer. */
+static void snapshot_translate(struct snapshot *s)
+{
+    s->translation = (struct env_job){.run = translation_run, .done = translation_done};
+    s->translating = s->archive && s->consumers.bytes > CONSUMERS_INLINE_BYTES;
+    if (s->translating) {
+        env_submit(s->engine->o.env, engine_archive_worker(s->engine), &s->translation);
+        return;
+    }
+    if (s->archive) translation_run(&s->translation);
+    snapshot_start(s);
 }
 
 static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_body *b)
@@ -365,5 +401,5 @@ void api_stream_snapshot(struct api_call *c)
     api_begin(c, &a);
     js_info_stream_members(c->engine, c->stream, &a.j, NULL);
     api_end(c, &a); /* the answer goes before the first chunk */
-    snapshot_start(s);
+    snapshot_translate(s);
 }

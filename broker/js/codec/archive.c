@@ -7,12 +7,13 @@
 #include "store/base/json_in.h"
 #include "store/base/limits.h"
 #include "store/state/backup.h"
+#include "store/state/rows.h"
 
 #define STATE_NAME "state.json"
 #define CONSUMER_PREFIX "consumers/"
 #define ENTRY_HEAD_BYTES_MAX 50 /* Five varints. */
-#define JSON_BYTES_MAX                                                                             \
-    MIB(16) /* Enough for a consumer with over 100,000 unacknowledged messages. */
+#define STATE_BYTES_MAX MIB(16)
+#define CONSUMER_BYTES_MAX MIB(192) /* About 2,500,000 unacknowledged messages. */
 #define CONSUMERS_BYTES_MAX MIB(256)
 
 /* ---- writing ---- */
@@ -48,7 +49,6 @@ void archive_put_state(const struct stream *s, uint64_t consumers, struct json_o
 void archive_put_start(struct writer *w, const struct stream *s, bool consumers, int64_t now_ns)
 {
     struct store_msg entry = {.subject = TEXT(STATE_NAME), .time_ns = now_ns};
-    char name[sizeof CONSUMER_PREFIX + LIMIT_NAME_BYTES];
     struct writer json;
     struct json_out j;
     writer_put(w, ARCHIVE_HEAD, ARCHIVE_HEAD_BYTES);
@@ -57,18 +57,35 @@ void archive_put_start(struct writer *w, const struct stream *s, bool consumers,
     archive_put_state(s, consumers ? s->consumers.count : 0, &j);
     entry.body = writer_all(&json);
     archive_put_message(w, &entry);
-    LIST_FOREACH (n, &s->consumer_list) {
-        if (!consumers) break;
-        const struct consumer *c = CONTAINER_OF(n, struct consumer, in_stream);
-        (void)snprintf(name, sizeof name, CONSUMER_PREFIX "%.*s", (int)c->name.bytes, c->name.at);
-        json.bytes = 0;
-        json_out_init(&j, &json, false);
-        archive_consumer_write(c, &j);
-        entry.subject = text_of(name);
-        entry.body = writer_all(&json);
-        archive_put_message(w, &entry);
-    }
     writer_free(&json);
+}
+
+static void put_consumer(struct writer *w, struct reader record, int64_t now_ns)
+{
+    char name[sizeof CONSUMER_PREFIX + LIMIT_NAME_BYTES];
+    struct consumer c;
+    struct writer json;
+    struct json_out j;
+    int rc = rows_get_detached(&record, &c);
+    if (rc == 0 && reader_left(&record) != 0) rc = given_up_load(&c.given_up, &record, UINT64_MAX);
+    CHECK_EQ(rc, 0);
+    (void)snprintf(name, sizeof name, CONSUMER_PREFIX "%.*s", (int)c.name.bytes, c.name.at);
+    writer_init(&json, KIB(1));
+    json_out_init(&j, &json, false);
+    archive_consumer_write(&c, &j);
+    archive_put_message(w, &(struct store_msg){.subject = text_of(name),
+                                               .time_ns = now_ns,
+                                               .body = writer_all(&json)});
+    writer_free(&json);
+    archive_consumer_close(&c);
+}
+
+void archive_put_consumers(struct writer *w, struct text records, int64_t now_ns)
+{
+    for (struct reader r = reader_of(records.at, records.bytes); reader_left(&r) != 0;) {
+        CHECK_EQ(reader_u8(&r), BACKUP_CONSUMER);
+        put_consumer(w, reader_sub(&r, reader_u32(&r)), now_ns);
+    }
 }
 
 void archive_put_end(struct writer *w)
@@ -90,7 +107,7 @@ static struct text text_from(struct reader *r, size_t bytes)
 }
 
 /* Errors: E_AGAIN if the entry is incomplete, E_TOOBIG for too much JSON, E_MALFORMED. */
-static int take_entry(struct text *in, struct store_msg *out)
+static int take_entry(struct text *in, uint64_t json_bytes_max, struct store_msg *out)
 {
     struct reader r = reader_of(in->at, in->bytes);
     uint64_t name_bytes = reader_varint(&r);
@@ -100,7 +117,7 @@ static int take_entry(struct text *in, struct store_msg *out)
     uint64_t header_bytes = reader_varint(&r);
     uint64_t body_bytes = reader_varint(&r);
     if (r.bad) return in->bytes < ENTRY_HEAD_BYTES_MAX ? E_AGAIN : E_MALFORMED;
-    if (out->seq == 0 && body_bytes > JSON_BYTES_MAX) return E_TOOBIG;
+    if (out->seq == 0 && body_bytes > json_bytes_max) return E_TOOBIG;
     if (name_bytes > LIMIT_SUBJECT_BYTES || header_bytes > LIMIT_HEADER_BYTES ||
         (out->seq != 0 && body_bytes > LIMIT_PAYLOAD_BYTES))
         return E_MALFORMED;
@@ -178,11 +195,13 @@ int archive_read(struct archive_reader *a, struct text *in, struct writer *recor
     while (in->bytes != 0) {
         struct store_msg entry;
         if (a->ended) return refuse(a, "data follows the end of the archive");
-        int rc = take_entry(in, &entry);
+        int rc =
+            take_entry(in, a->consumers_left != 0 ? CONSUMER_BYTES_MAX : STATE_BYTES_MAX, &entry);
         if (rc == E_AGAIN) break;
         if (rc == E_TOOBIG) {
-            return refuse(a, "the state of a consumer or of the stream is too large (over 16 MiB); "
-                             "make the backup without consumers");
+            return refuse(a,
+                          "the state of a consumer (over 192 MiB) or of the stream (over 16 MiB) "
+                          "is too large; make the backup without consumers");
         }
         if (rc != 0) return refuse(a, "an entry of the archive is malformed or too large");
         rc = read_entry(a, &entry, records);

@@ -17,8 +17,10 @@
 
 /* Writes the object in "state.json". */
 void archive_put_state(const struct stream *s, uint64_t consumers, struct json_out *j);
-/* Writes all that precedes the messages. */
+/* Writes the head and "state.json". */
 void archive_put_start(struct writer *w, const struct stream *s, bool consumers, int64_t now_ns);
+/* Writes the consumers, given the records that backup_put_consumer made of them. */
+void archive_put_consumers(struct writer *w, struct text records, int64_t now_ns);
 void archive_put_message(struct writer *w, const struct store_msg *m);
 void archive_put_end(struct writer *w);
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "broker/js/codec/duration.h"
+#include "broker/js/codec/json_members.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
 #include "store/state/backup.h"
@@ -14,11 +15,12 @@
 
 #define GIVEN_UP_LISTED_MAX 10000 /* For nats-server, whose form has no runs. */
 #define KEY_BYTES 24
-/* A pending message takes over 40 bytes, and a redelivery count with a 5-digit key takes 10. */
-#define BYTES_PER_CONTAINER 40
-#define BYTES_PER_COMMA 10
-#define CONTAINERS_FREE 4096 /* These two leave room for the config and for short keys. */
-#define COMMAS_FREE 65536
+/* These limit a consumer's JSON apart from its two maps, since jansson parses that in one go. */
+#define REST_BYTES_MAX MIB(16)
+#define CONTAINERS_MAX 4096
+#define COMMAS_MAX 65536
+#define MEMBER_BYTES_MAX KIB(1)
+#define MESSAGES_MAX 4000000 /* In one map: more than a record of store/state/backup.h holds. */
 
 /* ---- writing ---- */
 
@@ -95,6 +97,7 @@ void archive_consumer_write(const struct consumer *c, struct json_out *j)
 
 struct reading {
     struct consumer consumer;
+    struct text pending, redelivered; /* The two maps, which may be very large. */
     bool bad;
 };
 
@@ -106,37 +109,59 @@ static int64_t number_in(struct reading *r, const json_t *object, const char *ke
     return r->bad ? 0 : json_integer_value(value);
 }
 
-static int compare_seqs(const void *a, const void *b)
+struct map_entry {
+    stream_seq seq;
+    struct text value;
+};
+struct sorted_map {
+    struct map_entry *at;
+    size_t count;
+};
+
+static int compare_entries(const void *a, const void *b)
 {
-    stream_seq x = *(const stream_seq *)a;
-    stream_seq y = *(const stream_seq *)b;
+    stream_seq x = ((const struct map_entry *)a)->seq;
+    stream_seq y = ((const struct map_entry *)b)->seq;
     return (x > y) - (x < y);
 }
 
-/* Returns the keys of a map as ascending sequences. The caller frees them. */
-static stream_seq *sorted_keys(struct reading *r, json_t *map, size_t *count)
+static bool read_entry(const struct json_member *member, struct map_entry *out)
 {
-    stream_seq *seqs = check_alloc((json_object_size(map) + 1) * sizeof *seqs);
     char canonical[KEY_BYTES];
-    *count = 0;
-    if (map != NULL && !json_is_object(map) && !json_is_null(map)) r->bad = true;
-    for (void *at = json_object_iter(map); at != NULL; at = json_object_iter_next(map, at)) {
-        const char *key = json_object_iter_key(at);
-        stream_seq seq = 0;
-        if (duration_digits(text_of(key), &seq) && seq != 0 &&
-            strcmp(key, key_of(seq, canonical)) == 0) {
-            seqs[(*count)++] = seq;
-        } else {
-            r->bad = true;
-        }
-    }
-    qsort(seqs, *count, sizeof *seqs, compare_seqs);
-    return seqs;
+    out->value = member->value;
+    return member->value.bytes != 0 && member->value.bytes <= MEMBER_BYTES_MAX &&
+           duration_digits(member->name, &out->seq) && out->seq != 0 &&
+           text_equal(member->name, text_of(key_of(out->seq, canonical)));
 }
 
-static uint32_t redeliveries(struct reading *r, const json_t *state, const char *key)
+/* Lists a map by ascending sequence. The caller frees `at`. */
+static struct sorted_map sort_map(struct reading *r, struct text json)
 {
-    int64_t count = number_in(r, json_object_get(state, "redelivered"), key, 0);
+    size_t max = 1;
+    struct sorted_map map = {.at = check_alloc(sizeof *map.at)};
+    struct json_members members = json_members_of(json);
+    struct json_member member;
+    if (json.bytes == 0 || text_equal(json, TEXT("null"))) return map;
+    while (!r->bad && json_members_next(&members, &member)) {
+        if (map.count == max) {
+            max *= 2;
+            map.at = check_realloc(map.at, max * sizeof *map.at);
+        }
+        r->bad = map.count == MESSAGES_MAX || !read_entry(&member, &map.at[map.count++]);
+    }
+    if (!members.ended || members.rest.bytes != 0) r->bad = true;
+    if (!r->bad) qsort(map.at, map.count, sizeof *map.at, compare_entries);
+    for (size_t i = 1; i < map.count && !r->bad; i++) {
+        r->bad = map.at[i].seq == map.at[i - 1].seq;
+    }
+    if (r->bad) map.count = 0;
+    return map;
+}
+
+static uint32_t redeliveries(struct reading *r, const struct map_entry *entry)
+{
+    uint64_t count = 0;
+    if (entry != NULL && !duration_digits(entry->value, &count)) r->bad = true;
     return count < INT32_MAX ? (uint32_t)count : INT32_MAX;
 }
 
@@ -147,26 +172,28 @@ static uint64_t delivery_within(const struct consumer *c, uint64_t cseq)
     return cseq < c->delivered.cseq ? cseq : c->delivered.cseq;
 }
 
-static void read_pending(struct reading *r, json_t *state)
+static void read_pending(struct reading *r, struct sorted_map redelivered)
 {
     struct consumer *c = &r->consumer;
-    json_t *map = json_object_get(state, "pending");
-    size_t count = 0;
-    stream_seq *seqs = sorted_keys(r, map, &count);
-    for (size_t i = 0; i < count && seqs[i] <= c->delivered.sseq; i++) {
-        char key[KEY_BYTES];
-        const json_t *p = json_object_get(map, key_of(seqs[i], key));
+    struct sorted_map map = sort_map(r, r->pending);
+    for (size_t i = 0; i < map.count && map.at[i].seq <= c->delivered.sseq && !r->bad; i++) {
+        const struct map_entry *e = &map.at[i];
+        const struct map_entry *again =
+            bsearch(e, redelivered.at, redelivered.count, sizeof *e, compare_entries);
+        json_t *p = json_loadb(e->value.at, e->value.bytes, JSON_DECODE_ANY, NULL);
+        if (p == NULL) r->bad = true;
         uint64_t first = delivery_within(c, (uint64_t)number_in(r, p, "Sequence", 0));
         uint64_t latest = (uint64_t)number_in(r, p, "Latest", (int64_t)first);
         pending_add(&c->pending,
-                    (struct consumer_pending){.sseq = seqs[i],
+                    (struct consumer_pending){.sseq = e->seq,
                                               .cseq = latest,
                                               .first_cseq = first,
-                                              .deliveries = redeliveries(r, state, key) + 1,
+                                              .deliveries = redeliveries(r, again) + 1,
                                               .time_ns = number_in(r, p, "Timestamp", 0),
                                               .delay_ns = number_in(r, p, "Delay", -1)});
+        json_decref(p);
     }
-    free(seqs);
+    free(map.at);
 }
 
 static void read_given_up_runs(struct reading *r, const char *base64)
@@ -181,24 +208,27 @@ static void read_given_up_runs(struct reading *r, const char *base64)
     arena_free(&arena);
 }
 
-static void read_given_up(struct reading *r, json_t *state)
+static void read_given_up(struct reading *r, struct sorted_map redelivered)
 {
     struct consumer *c = &r->consumer;
-    size_t count = 0;
-    stream_seq *seqs = sorted_keys(r, json_object_get(state, "redelivered"), &count);
-    for (size_t i = 0; i < count && seqs[i] <= c->delivered.sseq; i++) {
-        char key[KEY_BYTES];
-        if (seqs[i] <= c->ack_floor.sseq || c->config.max_deliver <= 0 || c->delivered.cseq == 0 ||
-            json_object_get(json_object_get(state, "pending"), key_of(seqs[i], key)) != NULL)
+    for (size_t i = 0; i < redelivered.count && redelivered.at[i].seq <= c->delivered.sseq; i++) {
+        stream_seq seq = redelivered.at[i].seq;
+        if (seq <= c->ack_floor.sseq || c->config.max_deliver <= 0 || c->delivered.cseq == 0 ||
+            pending_find(&c->pending, seq, NULL))
             continue;
-        uint32_t deliveries = redeliveries(r, state, key);
+        uint32_t deliveries = redeliveries(r, &redelivered.at[i]);
         /* With fewer, the restore would revive it. */
         if (deliveries < c->config.max_deliver && c->config.max_deliver <= UINT32_MAX)
             deliveries = (uint32_t)c->config.max_deliver;
-        given_up_add(&c->given_up, (struct given_up_run){seqs[i], delivery_within(c, 0), 1,
+        given_up_add(&c->given_up, (struct given_up_run){seq, delivery_within(c, 0), 1,
                                                          deliveries == 0 ? 1 : deliveries});
     }
-    free(seqs);
+}
+
+static bool is_present(const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    return value != NULL && !json_is_null(value);
 }
 
 static void read_state(struct reading *r, json_t *root)
@@ -216,12 +246,16 @@ static void read_state(struct reading *r, json_t *root)
     c->ack_floor.cseq = (uint64_t)number_in(r, acked, "consumer_seq", 0);
     c->ack_floor.sseq = (uint64_t)number_in(r, acked, "stream_seq", 0);
     c->ack_floor.last_ns = number_in(r, acked, "last_active", 0);
-    read_pending(r, state);
+    /* parse_rest has missed a map if its name has escapes or is repeated. */
+    if (is_present(state, "pending") || is_present(state, "redelivered")) r->bad = true;
+    struct sorted_map redelivered = sort_map(r, r->redelivered);
+    read_pending(r, redelivered);
     if (runs != NULL) {
         read_given_up_runs(r, runs);
     } else {
-        read_given_up(r, state);
+        read_given_up(r, redelivered);
     }
+    free(redelivered.at);
 }
 
 static int
@@ -253,8 +287,47 @@ static bool is_too_dense(struct text json)
         if (!quoted && (c == '{' || c == '[')) containers++;
         if (!quoted && c == ',') commas++;
     }
-    return containers > json.bytes / BYTES_PER_CONTAINER + CONTAINERS_FREE ||
-           commas > json.bytes / BYTES_PER_COMMA + COMMAS_FREE;
+    return containers > CONTAINERS_MAX || commas > COMMAS_MAX;
+}
+
+/* Appends the text from *at up to the map, and "null" in its place. */
+static void put_until(struct writer *w, const char **at, struct text map)
+{
+    if (map.bytes == 0) return;
+    writer_put(w, *at, (size_t)(map.at - *at));
+    writer_put(w, "null", strlen("null"));
+    *at = map.at + map.bytes;
+}
+
+/* Finds the two maps, and parses the rest. Returns NULL and sets *why if that fails. */
+static json_t *parse_rest(struct reading *r, struct text json, const char **why)
+{
+    struct text state = json_members_find(json, TEXT("state"));
+    r->pending = json_members_find(state, TEXT("pending"));
+    r->redelivered = json_members_find(state, TEXT("redelivered"));
+    *why = "its JSON is too large (over 16 MiB without the unacknowledged messages)";
+    if (json.bytes - r->pending.bytes - r->redelivered.bytes > REST_BYTES_MAX) return NULL;
+    struct writer rest;
+    const char *at = json.at;
+    bool swap =
+        r->pending.bytes != 0 && r->redelivered.bytes != 0 && r->redelivered.at < r->pending.at;
+    writer_init(&rest, KIB(1));
+    put_until(&rest, &at, swap ? r->redelivered : r->pending);
+    put_until(&rest, &at, swap ? r->pending : r->redelivered);
+    writer_put(&rest, at, json.bytes - (size_t)(at - json.at));
+    bool dense = is_too_dense(writer_all(&rest));
+    json_t *root = dense ? NULL : json_loadb((const char *)rest.base, rest.bytes, 0, NULL);
+    writer_free(&rest);
+    *why = dense ? "its JSON has more values than a consumer's state can have" : "malformed JSON";
+    if (root != NULL) *why = NULL;
+    return root;
+}
+
+void archive_consumer_close(struct consumer *c)
+{
+    pending_close(&c->pending);
+    pending_close(&c->given_up);
+    consumer_config_free(&c->config);
 }
 
 int archive_consumer_read(struct text name,
@@ -267,22 +340,15 @@ int archive_consumer_read(struct text name,
     struct config_error config_error;
     char text[600];
     const char *why = NULL;
-    bool dense = is_too_dense(entry->body);
-    json_t *root = dense ? NULL : json_loadb(entry->body.at, entry->body.bytes, 0, NULL);
-    if (dense) {
-        why = "its JSON has more values than a consumer's state of that size can have";
-    } else if (root == NULL) {
-        why = "malformed JSON";
-    } else if (read_config(root, name, &r.consumer.config, &config_error) != 0) {
+    json_t *root = parse_rest(&r, entry->body, &why);
+    if (root != NULL && read_config(root, name, &r.consumer.config, &config_error) != 0) {
         why = js_errors_text(config_error.code, config_error.detail, text, sizeof text);
-    } else {
+    } else if (root != NULL) {
         read_state(&r, root);
         if (r.bad) why = "its state is malformed";
         /* A direct consumer serves a mirror on the other server, which creates it again. */
         if (!r.bad && !r.consumer.config.direct) backup_put_consumer(records, &r.consumer);
-        pending_close(&r.consumer.pending);
-        pending_close(&r.consumer.given_up);
-        consumer_config_free(&r.consumer.config);
+        archive_consumer_close(&r.consumer);
     }
     json_decref(root);
     if (why == NULL) return 0;

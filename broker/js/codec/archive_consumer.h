@@ -13,6 +13,8 @@
 #include "store/state/consumer.h"
 
 void archive_consumer_write(const struct consumer *c, struct json_out *j);
+/* Frees what a consumer of no stream holds. */
+void archive_consumer_close(struct consumer *c);
 /* Appends the consumer of an archive's entry to `records` (store/state/backup.h).
  * Errors: E_MALFORMED, with the reason in `error`. */
 NODISCARD int archive_consumer_read(struct text name,

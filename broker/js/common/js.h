@@ -261,7 +261,7 @@ struct engine {
     struct list resumed;   /* Those of `again` whose turn has come, the longest waiting first. */
     bool more_consumers;   /* `resumed` is served in this loop iteration. */
     uint64_t sent_work;    /* Of deliveries so far, in the units of state_work. */
-    struct env_worker *restore_worker; /* NULL until a restore needs it. */
+    struct env_worker *archive_worker; /* NULL until a backup or a restore needs it. */
     uint64_t fanout;       /* Consumers that the messages in the queue for the log concern. */
     uint64_t queued_bytes; /* The length of that queue when pressure.c last saw it. */
     bool crowded;  /* Busy publishers are held (pressure.c). */

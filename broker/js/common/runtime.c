@@ -167,3 +167,10 @@ void api_nuid(struct engine *e, char *out)
     }
     out[22] = '\0';
 }
+
+struct env_worker *engine_archive_worker(struct engine *e)
+{
+    if (e->archive_worker == NULL)
+        e->archive_worker = e->o.env->ops->worker_new(e->o.env, "archive");
+    return e->archive_worker;
+}

@@ -7,6 +7,8 @@
 /* Whoever has a proposal in flight holds the engine; engine_free only stops it then. */
 void engine_hold(struct engine *e);
 void engine_drop(struct engine *e);
+/* Returns the thread that translates large consumers to and from an archive. */
+struct env_worker *engine_archive_worker(struct engine *e);
 /* Runs engine_turn at the end of this turn. */
 void engine_wake(struct engine *e);
 void engine_stream_dirty(struct js_stream *js);
