@@ -11,6 +11,9 @@
 #define CONN_ROOM_BYTES_MIN KIB(64)   /* for one read */
 #define CONN_STALL_NS (4 * NS_PER_MS) /* a publisher that fills somebody's queue waits so long */
 
+#define CONN_PARSE_NS (20 * NS_PER_MS) /* A client whose operations have taken this long pauses. */
+#define CONN_CLOCK_OPS 64              /* The clock is read once in so many operations. */
+
 static bool conn_reads(const struct conn *c)
 {
     return !c->paused && c->state != CONN_CHECKING && c->state < CONN_ENDING;
@@ -83,10 +86,19 @@ void conn_stall_due(struct wheel_entry *e)
     if (!list_linked(&c->in_held)) conn_resume(c);
 }
 
+/* One read may hold thousands of requests, or of messages that each go to thousands. */
+static void conn_limit_time(struct conn *c, struct mono *began)
+{
+    struct mono now = env_mono_exact(c->listener->o.env);
+    if (began->ns == 0) *began = now;
+    if (now.ns - began->ns >= CONN_PARSE_NS && conn_reads(c)) conn_yield(c);
+}
+
 /* Takes off all operations that are complete; returns the bytes done with. */
 static size_t conn_parse(struct conn *c, struct text in, struct slice owner)
 {
-    size_t done = 0;
+    size_t done = 0, ops = 0;
+    struct mono began = {0};
     c->need = 1;
     while (done < in.bytes && conn_reads(c) && c->full == 0) {
         struct parser_op op;
@@ -105,6 +117,7 @@ static size_t conn_parse(struct conn *c, struct text in, struct slice owner)
         /* Our answers are memory, too, until it reads them. */
         if (c->out.bytes > c->listener->o.broker->max_pending) conn_overrun(c);
         done += op.bytes;
+        if (++ops % CONN_CLOCK_OPS == 0) conn_limit_time(c, &began);
     }
     c->parsed = (struct text){0};
     if (c->stalled && conn_reads(c)) conn_stall(c);

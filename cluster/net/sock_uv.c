@@ -28,6 +28,7 @@
 
 #define PARTS_MAX 64   /* of one sendmsg */
 #define READS_MAX 8    /* in one turn: a fast peer must not starve the others */
+#define READS_NS (4 * NS_PER_MS) /* Nor one whose bytes take long to process. */
 #define ACCEPTS_MAX 64 /* in one turn */
 #define DROPS_MAX 32   /* reads of what comes after the end; a peer that goes on is reset */
 #define KEEPALIVE_S 15
@@ -150,9 +151,10 @@ static void watch(struct sock_uv *s, int events)
     if (rc != 0) sock_fail(s, 0);
 }
 
-static void sock_read(struct sock_uv *s)
+/* Starts no read after `until_ns`, but the first. */
+static void sock_read(struct sock_uv *s, uint64_t until_ns)
 {
-    for (int i = 0; i < READS_MAX && !s->closing; i++) {
+    for (int i = 0; i < READS_MAX && !s->closing && (i == 0 || uv_hrtime() < until_ns); i++) {
         size_t room = 0;
         void *to = s->sock.events->room(&s->sock, &room);
         if (s->closing) return;
@@ -183,7 +185,7 @@ static void sock_event(uv_poll_t *poll, int status, int events)
         int number = 0;
         socklen_t bytes = sizeof number;
         s->watched = 0;
-        sock_read(s);
+        sock_read(s, UINT64_MAX);
         getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &number, &bytes);
         sock_fail(s, number);
         return;
@@ -192,7 +194,7 @@ static void sock_event(uv_poll_t *poll, int status, int events)
         watch(s, s->watched & ~UV_WRITABLE);
         s->sock.events->drained(&s->sock);
     }
-    if (!s->closing && (events & UV_READABLE)) sock_read(s);
+    if (!s->closing && (events & UV_READABLE)) sock_read(s, uv_hrtime() + READS_NS);
 }
 
 /* One sendmsg over the next parts, from `skip` bytes into the first. */

@@ -90,9 +90,44 @@ static void a_wildcard_is_compared_with_the_watches_under_its_prefix(void **stat
         router_unwatch(f->router, &watches[i]);
 }
 
+static unsigned delivered;
+
+static bool deliver_slowly(struct sub *s, const struct message *m)
+{
+    struct fixture *f = s->owner;
+    (void)m;
+    f->env.now_ns += NS_PER_MS / 10;
+    delivered++;
+    return true;
+}
+
+static void costly_messages_of_one_read_are_processed_in_parts(void **state)
+{
+    static char burst[2000 * sizeof "PUB a 0\r\n\r\n"];
+    struct fixture *f = *state;
+    struct fake_sock *s = client(f, QUIET);
+    struct sub slow = {.account = accounts_global(f->o.accounts),
+                       .subject = TEXT("a"),
+                       .kind = SUB_ENGINE,
+                       .deliver = deliver_slowly,
+                       .owner = f};
+    size_t bytes = 0;
+    for (unsigned i = 0; i < 2000; i++)
+        bytes += (size_t)snprintf(burst + bytes, sizeof burst - bytes, "PUB a 0\r\n\r\n");
+    router_subscribe(f->router, &slow);
+    (void)fake_feed(s, burst, bytes, SIZE_MAX);
+    assert_in_range(delivered, 1, 400);
+    for (unsigned i = 0; i < 20; i++)
+        fake_advance(&f->env, 10 * NS_PER_MS);
+    assert_int_equal(delivered, 2000);
+    router_unsubscribe(f->router, &slow);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(costly_messages_of_one_read_are_processed_in_parts, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(subscriptions_are_added_and_dropped_in_parts, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(

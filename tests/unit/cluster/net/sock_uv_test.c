@@ -27,7 +27,7 @@ struct end {
     size_t room_max; /* 0: paused */
     uint8_t *out;
     size_t out_bytes, out_done;
-    bool echo, closed, reset, keep;
+    bool echo, closed, reset, keep, slow;
     uint8_t sum_in;
     int rc, drained;
 };
@@ -66,6 +66,10 @@ static void end_data(struct sock *s, size_t bytes)
     for (size_t i = 0; i < bytes; i++)
         e->sum_in = (uint8_t)(e->sum_in * 31 + e->buffer[i]);
     e->got += bytes;
+    if (e->slow) {
+        usleep(5000);
+        env_uv_stop(env);
+    }
     if (e->echo) {
         struct sock_part part = {e->buffer, bytes};
         assert_int_equal(s->ops->write(s, &part, 1), bytes);
@@ -206,6 +210,25 @@ static void large_write_is_taken_in_parts_and_drained_tells(void **state)
     here.s->ops->local_text(here.s, local, sizeof local);
     there.s->ops->peer_text(there.s, peer, sizeof peer);
     assert_string_equal(local, peer);
+    here.s->ops->close(here.s);
+    env_uv_run(env);
+    net->ops->unlisten(l);
+}
+
+static void a_slow_reader_gets_one_read_in_an_iteration(void **state)
+{
+    (void)state;
+    int port;
+    struct sock_listener *l = listen_here(&port);
+    fill_out(10000);
+    here.keep = there.slow = true;
+    there.room_max = 100;
+    net->ops->dial(net, "127.0.0.1", port, NS_PER_S, connected, NULL);
+    env_uv_run(env);
+    assert_int_equal(there.got, 100);
+    there.slow = false;
+    env_uv_run(env);
+    assert_int_equal(there.got, 10000);
     here.s->ops->close(here.s);
     env_uv_run(env);
     net->ops->unlisten(l);
@@ -373,6 +396,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(what_is_sent_comes_back_and_both_ends_close),
         TEST(large_write_is_taken_in_parts_and_drained_tells),
+        TEST(a_slow_reader_gets_one_read_in_an_iteration),
         TEST(refused_is_told_apart),
         TEST(unknown_name_is_no_refusal),
         TEST(second_listener_on_a_port_is_refused),
