@@ -12,7 +12,7 @@
 #define CONN_STALL_NS (4 * NS_PER_MS) /* a publisher that fills somebody's queue waits so long */
 
 #define CONN_PARSE_NS (20 * NS_PER_MS) /* A client whose operations have taken this long pauses. */
-#define CONN_CLOCK_OPS 64              /* The clock is read once in so many operations. */
+#define CONN_CLOCK_OPS 16              /* The clock is read once in so many operations. */
 
 static bool conn_reads(const struct conn *c)
 {
@@ -87,18 +87,17 @@ void conn_stall_due(struct wheel_entry *e)
 }
 
 /* One read may hold thousands of requests, or of messages that each go to thousands. */
-static void conn_limit_time(struct conn *c, struct mono *began)
+static void conn_limit_time(struct conn *c, struct mono began)
 {
-    struct mono now = env_mono_exact(c->listener->o.env);
-    if (began->ns == 0) *began = now;
-    if (now.ns - began->ns >= CONN_PARSE_NS && conn_reads(c)) conn_yield(c);
+    uint64_t took_ns = env_mono_exact(c->listener->o.env).ns - began.ns;
+    if (took_ns >= CONN_PARSE_NS && conn_reads(c)) conn_yield(c);
 }
 
 /* Takes off all operations that are complete; returns the bytes done with. */
 static size_t conn_parse(struct conn *c, struct text in, struct slice owner)
 {
     size_t done = 0, ops = 0;
-    struct mono began = {0};
+    struct mono began = env_mono_exact(c->listener->o.env);
     c->need = 1;
     while (done < in.bytes && conn_reads(c) && c->full == 0) {
         struct parser_op op;
@@ -117,7 +116,7 @@ static size_t conn_parse(struct conn *c, struct text in, struct slice owner)
         /* Our answers are memory, too, until it reads them. */
         if (c->out.bytes > c->listener->o.broker->max_pending) conn_overrun(c);
         done += op.bytes;
-        if (++ops % CONN_CLOCK_OPS == 0) conn_limit_time(c, &began);
+        if (++ops % CONN_CLOCK_OPS == 0 || op.bytes > CONN_DIRECT_BYTES) conn_limit_time(c, began);
     }
     c->parsed = (struct text){0};
     if (c->stalled && conn_reads(c)) conn_stall(c);

@@ -62,6 +62,9 @@ struct listener {
     struct listener_stats stats;
     struct list flush; /* conn.in_flush: with bytes to write at the end of the turn */
     struct env_defer flush_defer;
+    struct list backlog; /* conn.in_flush: those for which an earlier turn had no time */
+    struct env_timer backlog_timer;
+    bool backlog_due;
     struct slice read; /* the shared read buffer, at: where it begins */
     size_t read_used;
     bool hold, lame_duck, closing;

@@ -114,6 +114,7 @@ static void costly_messages_of_one_read_are_processed_in_parts(void **state)
     size_t bytes = 0;
     for (unsigned i = 0; i < 2000; i++)
         bytes += (size_t)snprintf(burst + bytes, sizeof burst - bytes, "PUB a 0\r\n\r\n");
+    delivered = 0;
     router_subscribe(f->router, &slow);
     (void)fake_feed(s, burst, bytes, SIZE_MAX);
     assert_in_range(delivered, 1, 400);
@@ -123,9 +124,44 @@ static void costly_messages_of_one_read_are_processed_in_parts(void **state)
     router_unsubscribe(f->router, &slow);
 }
 
+static struct fake_env *slow_clock;
+
+static ptrdiff_t write_slowly(struct sock *s, const struct sock_part *parts, size_t count)
+{
+    slow_clock->now_ns += NS_PER_MS;
+    delivered++;
+    return fake_write(s, parts, count);
+}
+
+static void an_answer_passes_a_message_for_very_many_clients(void **state)
+{
+    static struct sock_ops slow;
+    struct fixture *f = *state;
+    struct fake_sock *publisher = client(f, QUIET);
+    slow = fake_sock_ops;
+    slow.write = write_slowly;
+    slow_clock = &f->env;
+    for (unsigned i = 0; i < 80; i++) {
+        struct fake_sock *s = client(f, QUIET);
+        feed(f, s, "SUB all 1\r\n");
+        s->sock.ops = &slow;
+    }
+    delivered = 0;
+    feed(f, publisher, "PUB all 0\r\n\r\n");
+    feed(f, publisher, "PING\r\n");
+    expect(f, publisher, "PONG\r\n");
+    assert_in_range(delivered, 1, 40);
+    for (unsigned i = 0; i < 10; i++) {
+        fake_advance(&f->env, NS_PER_MS);
+    }
+    assert_int_equal(delivered, 80);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_answer_passes_a_message_for_very_many_clients, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(costly_messages_of_one_read_are_processed_in_parts, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(subscriptions_are_added_and_dropped_in_parts, setup,
