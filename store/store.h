@@ -141,6 +141,8 @@ uint64_t store_stream_bytes(const struct store_stream *ss);
 bool store_ready_publish(struct store_stream *ss, struct text subject);
 /* Returns true if a publish to the subject will not have to read its row. Starts no read. */
 bool store_subject_resident(struct store_stream *ss, struct text subject);
+/* Returns true if removing the message will not have to read its block. Starts no read. */
+bool store_message_resident(struct store_stream *ss, stream_seq seq);
 /* store_peek and store_remove of the first message at or after seq. */
 bool store_ready_remove(struct store_stream *ss, stream_seq seq);
 bool store_ready_get(struct store_stream *ss, stream_seq seq);

@@ -308,6 +308,17 @@ static bool find_live(struct store_stream *ss, stream_seq seq, struct place *out
     return store_read_live(ss, out, seq) == seq;
 }
 
+bool store_message_resident(struct store_stream *ss, stream_seq seq)
+{
+    struct map_at at;
+    if (seq < ss->first || (ss->open != NULL && seq >= ss->open->first)) return true;
+    if (!block_map_resident(ss, seq)) return false;
+    if (!block_map_find(ss, seq, &at)) return true;
+    const struct leaf_entry *e = block_map_entry(&at);
+    return summary_lists_heads(e->summary) || block_cache_has(&ss->store->blocks, e->number) ||
+           tail_find(&ss->store->tail, e->number) != NULL;
+}
+
 bool store_read_has(struct store_stream *ss, stream_seq seq)
 {
     struct place p;

@@ -8,6 +8,10 @@
 #include "broker/js/common/runtime.h"
 
 #define READ_BYTES KIB(2) /* what a read costs beside its answer, as if it were sent */
+/* Requests may take far longer than they are charged for. Then the next ones wait a little, since
+ * another client's publish needs several loop iterations. */
+#define SLOW_NS (20 * NS_PER_MS)
+#define REST_NS (5 * NS_PER_MS)
 
 struct read_batch {
     struct read_index read;
@@ -37,17 +41,34 @@ static void read_run(struct engine *e, struct js_read *r)
 /* Accounts take turns: who asks for much makes others wait for one answer, not for all. */
 void engine_read_more(struct engine *e)
 {
+    uint64_t began_ns = env_mono_exact(e->o.env).ns;
     uint64_t until = e->worked + JS_TURN_BYTES;
     e->more_reads = false;
-    while (!list_empty(&e->readers) && e->worked < until) {
+    while (!list_empty(&e->readers) && e->worked < until && began_ns >= e->reads_resume.ns) {
         struct js_account *ja =
             CONTAINER_OF(list_pop_front(&e->readers), struct js_account, reading);
         struct js_read *r = CONTAINER_OF(list_pop_front(&ja->later_reads), struct js_read, node);
         if (!list_empty(&ja->later_reads)) list_push_back(&e->readers, &ja->reading);
         e->worked += READ_BYTES;
         read_run(e, r);
+        uint64_t now_ns = env_mono_exact(e->o.env).ns;
+        if (now_ns - began_ns > SLOW_NS) e->reads_resume.ns = now_ns + REST_NS;
     }
     if (!list_empty(&e->readers)) engine_more(e);
+}
+
+void engine_read_resume(struct engine *e, struct list *reads)
+{
+    uint64_t until = e->worked + JS_TURN_BYTES;
+    for (struct list_node *n; (n = list_pop_front(reads)) != NULL;) {
+        struct js_read *r = CONTAINER_OF(n, struct js_read, node);
+        if (r->account == NULL || e->worked < until) {
+            read_run(e, r);
+        } else {
+            read_ready(e, r);
+            engine_more(e);
+        }
+    }
 }
 
 static void read_batch_done(struct read_index *r)

@@ -35,4 +35,6 @@ bool engine_read_alone(struct js_read *r, enum js_alone kind);
 void engine_read_alone_end(struct js_read *r);
 void engine_read_turn(struct engine *e); /* starts a round for those of this turn */
 void engine_read_more(struct engine *e); /* those whose round is over, as far as a turn allows */
+/* Goes on with reads that waited for the disk. Those beyond one turn's share are queued. */
+void engine_read_resume(struct engine *e, struct list *reads);
 void engine_read_free(struct engine *e);

@@ -131,6 +131,7 @@ struct js_flight {
     uint32_t fresh, again;
     bool ahead; /* its sequences are guessed */
     int64_t bytes;
+    uint64_t payload; /* As in deliver_picks. `bytes` counts only against a limit of the client's. */
     stream_seq last; /* where delivered stands when it is applied */
 };
 
@@ -139,6 +140,8 @@ struct js_acks {
     stream_seq *seqs;
     size_t count, max;
     struct list replies; /* struct ack_reply */
+    stream_seq last;     /* The sequence of the latest ack. */
+    unsigned cold;       /* Acks that apply will have to read for, and that no hold has counted. */
 };
 
 /* Flow control of a push consumer, on the node that sends (9.4). */
@@ -302,6 +305,7 @@ struct engine {
     struct list rounds;  /* struct js_consumer whose deliveries wait for the next round */
     struct mono read_at; /* what was acknowledged before is in this node's state */
     struct list readers; /* struct js_account with reads whose round is over */
+    struct mono reads_resume; /* No request runs before this time. */
     bool more_reads;     /* their turn has come */
     bool counted;        /* a part of what some local consumer waits for, in this turn */
     uint64_t worked;     /* bytes sent by engine_send, or as much work: a turn has its share */

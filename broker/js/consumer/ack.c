@@ -17,11 +17,14 @@
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/stream/pressure.h"
 #include "store/state/level.h"
 
 #define ACK_COMMAND_SEQS 8192 /* of one command */
 #define ACK_COMMAND_PAGES 64  /* About how many pages of pending.h one command changes. */
 #define ACK_PAGE_SEQS 256     /* Acks that are so far apart count as being in different pages. */
+#define ACK_COLD_MAX 128      /* So many acks that need a read are proposed together. */
+#define ACK_NEAR_SEQS 16      /* Acks that are so close count as sharing a read. */
 #define ACK_UNDELIVERABLE_NS (100 * (int64_t)NS_PER_MS)
 #define ACK_REASON_BYTES UINT16_MAX /* of a +TERM: what the command can carry; the rest is cut */
 
@@ -306,6 +309,28 @@ static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const 
     }
 }
 
+/* Returns true if apply will have to read for this ack, and not for the one before it as well. */
+static bool ack_is_cold(struct js_consumer *jc, stream_seq seq)
+{
+    const struct consumer *c = jc->consumer;
+    stream_seq before = jc->client.acks.last;
+    jc->client.acks.last = seq;
+    if ((seq > before ? seq - before : before - seq) <= ACK_NEAR_SEQS) return false;
+    if (c->pending.evicted != 0 && !pending_resident(&c->pending, seq)) return true;
+    return c->stream->config.retention != RETENTION_LIMITS &&
+           !store_message_resident(c->stream->store, seq);
+}
+
+/* Holds the client back like a publisher, so that its acks don't queue in front of other clients. */
+static void ack_weigh(struct js_consumer *jc, stream_seq seq, const struct message *m)
+{
+    struct js_acks *a = &jc->client.acks;
+    if (!ack_is_cold(jc, seq) || ++a->cold < ACK_COLD_MAX) return;
+    a->cold = 0;
+    ack_flush(jc);
+    pressure_published(jc->engine, m, pressure_weight_of_reads(ACK_COLD_MAX));
+}
+
 /* An ack for a consumer that isn't there, or takes none, has no responder. */
 bool ack_deliver(struct js_account *ja, const struct message *m)
 {
@@ -319,5 +344,6 @@ bool ack_deliver(struct js_account *ja, const struct message *m)
     jc->active = env_mono(e->o.env);
     if (c->local || c->config.ack_policy == ACK_POLICY_NONE) return false;
     ack_take(jc, &s, m);
+    if (jc->consumer != NULL) ack_weigh(jc, s.sseq, m);
     return true;
 }

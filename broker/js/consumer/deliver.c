@@ -38,6 +38,8 @@
 
 #define SEND_WORK 8 /* Sending a message costs as much as examining so many. */
 #define SEND_BYTES_PER_WORK 256
+#define COMMAND_BYTES KIB(512) /* Of the messages of one command, which apply sends in one go. */
+#define FLIGHTS_BYTES MIB(2)   /* Of a consumer's commands that are not applied yet. */
 
 /* ---- what there is ---- */
 
@@ -146,13 +148,24 @@ deliver_fits(struct js_consumer *jc, struct deliver_slot *slot, const struct sto
     return true;
 }
 
+/* Messages that are delivered again are picked without being read, so their size is estimated. */
+static uint64_t mean_payload(const struct consumer *c)
+{
+    struct store_counts counts = stream_counts(c->stream);
+    return counts.msgs == 0 || c->config.headers_only ? 0 : counts.bytes / counts.msgs;
+}
+
+static bool picks_full(const struct deliver_picks *p, const struct deliver_slot *slot)
+{
+    return p->again_count + p->fresh_count >= slot->count || p->payload >= COMMAND_BYTES;
+}
+
 /* False: the next one must be read from disk first. */
 static bool
 deliver_pick_again(struct js_consumer *jc, struct deliver_slot *slot, struct deliver_picks *p)
 {
     struct consumer *c = jc->consumer;
-    for (; jc->leader.again_at < jc->leader.again_count && p->again_count < slot->count;
-         jc->leader.again_at++) {
+    for (; deliver_again(jc) && !picks_full(p, slot); jc->leader.again_at++) {
         stream_seq seq = jc->leader.again[jc->leader.again_at];
         struct store_msg m;
         /* Apply skips a message that was acked, so this check isn't worth a read. */
@@ -168,6 +181,7 @@ deliver_pick_again(struct js_consumer *jc, struct deliver_slot *slot, struct del
             if (!deliver_fits(jc, slot, &m)) return true;
         }
         p->again[p->again_count++] = seq;
+        p->payload += mean_payload(c);
     }
     return true;
 }
@@ -195,13 +209,14 @@ static void deliver_pick_fresh(struct js_consumer *jc,
                                struct deliver_picks *p,
                                uint64_t available)
 {
-    while (available != 0 && p->again_count + p->fresh_count < slot->count) {
+    while (available != 0 && !picks_full(p, slot)) {
         struct store_msg m;
         if (deliver_next(jc, &m) != 0) return;
         if (!deliver_fits(jc, slot, &m) || !deliver_replay(jc, &m)) return;
         p->fresh[p->fresh_count++] = m.seq;
         jc->leader.position = m.seq;
         available--;
+        if (!jc->consumer->config.headers_only) p->payload += m.body.bytes;
     }
 }
 
@@ -281,6 +296,7 @@ void deliver_propose(struct js_consumer *jc,
     f->again = p->again_count;
     f->ahead = p->ahead;
     f->bytes = slot->bytes;
+    f->payload = p->payload;
     f->last = p->fresh_count != 0 ? p->fresh[p->fresh_count - 1] : expected;
     if (p->skip_to > f->last) f->last = p->skip_to;
     list_push_back(&jc->leader.flights, &f->node);
@@ -337,6 +353,7 @@ static bool deliver_step(struct js_consumer *jc)
     if (fresh + again == 0 || !deliver_target(jc, fresh + again, &slot)) return false;
     if (jc->push) slot.bytes_max = push_room(jc, slot.bytes_max);
     p.fresh_count = p.again_count = 0;
+    p.payload = 0;
     p.ahead = false;
     /* The next message may be too big for the request; only a pending one can be taken back. */
     p.next = jc->leader.late && (slot.waiting == NULL || !slot.waiting->bytes_limited ||
@@ -354,11 +371,20 @@ static bool deliver_step(struct js_consumer *jc)
     return count != 0 && !p.next; /* where the consumer will stand isn't known */
 }
 
+static bool flights_full(const struct js_consumer *jc)
+{
+    uint64_t payload = 0;
+    LIST_FOREACH (n, &jc->leader.flights) {
+        payload += CONTAINER_OF(n, struct js_flight, node)->payload;
+    }
+    return jc->leader.flight_count >= JS_DELIVER_FLIGHTS || payload >= FLIGHTS_BYTES;
+}
+
 static void deliver_turn_leader(struct js_consumer *jc)
 {
     redeliver_scan(jc);
     if (jc->leader.refused || (jc->leader.late && jc->leader.flight_count != 0)) return;
-    while (jc->leader.flight_count < JS_DELIVER_FLIGHTS && deliver_step(jc)) {
+    while (!flights_full(jc) && deliver_step(jc)) {
     }
     redeliver_picked(jc);
     deliver_skip(jc);

@@ -16,6 +16,7 @@ struct deliver_picks {
     uint32_t fresh_count, again_count;
     bool ahead, next; /* as of command_deliver */
     stream_seq skip_to;
+    uint64_t payload; /* About the bytes of the messages. */
 };
 
 /* Who gets the next messages, and how many of what is available. False: nobody. */

@@ -192,6 +192,7 @@ static uint32_t ahead_propose(struct js_consumer *jc, const struct js_ahead_seqs
 {
     struct deliver_slot slot;
     struct deliver_picks p;
+    p.payload = 0; /* The publishers' window limits these. */
     uint64_t room = deliver_room(jc), left = s->count - at;
     if (room < left) left = room;
     if (left == 0 || !deliver_target(jc, left, &slot)) return 0;

@@ -65,7 +65,6 @@ void unreadable_loaded(void *ctx, uint64_t block)
 {
     struct engine *e = ctx;
     struct list now;
-    struct list_node *at;
     if (!e->started) return;
     LIST_FOREACH_SAFE (n, next, &e->cold_consumers) {
         struct js_consumer *jc = CONTAINER_OF(n, struct js_consumer, cold);
@@ -80,10 +79,7 @@ void unreadable_loaded(void *ctx, uint64_t block)
         list_remove(n);
         list_push_back(&now, n);
     }
-    while ((at = list_pop_front(&now)) != NULL) {
-        struct js_read *r = CONTAINER_OF(at, struct js_read, node);
-        r->done(r);
-    }
+    engine_read_resume(e, &now);
 }
 
 /* ---- damaged ---- */

@@ -18,6 +18,7 @@
 #include "store/state/stream_rules.h"
 
 #define COPY_MESSAGES 500   /* of one command: a turn stays below 5 ms */
+#define PIECE_MESSAGES 1000 /* Of a command that catches up: a node has only one in flight. */
 #define COPY_ACCOUNTS_MAX 8 /* that a request passes through */
 
 /* ---- whose stream it is ---- */
@@ -200,19 +201,21 @@ static void copy_done(struct proposal *p, const void *result)
     free(f);
 }
 
-static void copy_propose(struct js_stream *js, size_t source)
+/* Catching up is bulk work. A source that only follows its origin doesn't wait behind that. */
+static void copy_propose(struct js_stream *js, size_t source, bool catches_up)
 {
     struct engine *e = js->engine;
     struct copy_flight *f = check_alloc(sizeof *f);
-    struct command_copy c = {
-        .stream = js->stream->id, .source = (uint32_t)source, .max = COPY_MESSAGES};
+    struct command_copy c = {.stream = js->stream->id,
+                             .source = (uint32_t)source,
+                             .max = catches_up ? PIECE_MESSAGES : COPY_MESSAGES};
     if (copy_config(js, source)->external_count != 0) c.origin = copy_origin(js, source)->id;
     f->proposal.done = copy_done;
     f->stream = engine_stream_ref(js);
     js->copying = true;
     engine_hold(e);
     entry_put_copy(propose_open(e->o.group, 64), &c);
-    propose_close(e->o.group, &f->proposal);
+    (catches_up ? propose_close_piece : propose_close)(e->o.group, &f->proposal);
 }
 
 static void copy_stream(struct js_stream *js)
@@ -221,7 +224,8 @@ static void copy_stream(struct js_stream *js)
     if (js->stream->config.sealed) return;
     for (size_t i = 0; i < count && !js->copying && !js->copy_blocked; i++) {
         size_t at = js->copy_at++ % count;
-        if (copy_info(js, at).due) copy_propose(js, at);
+        struct stream_source_info info = copy_info(js, at);
+        if (info.due) copy_propose(js, at, info.lag > COPY_MESSAGES);
     }
 }
 

@@ -55,6 +55,11 @@ size_t pressure_weight(struct stream *s, struct text subject)
     return audience_size(s, subject) + read + COPY_FANOUT * copies;
 }
 
+size_t pressure_weight_of_reads(size_t reads)
+{
+    return reads * READ_FANOUT;
+}
+
 void pressure_published(struct engine *e, const struct message *m, size_t weight)
 {
     if (e->o.pressure == NULL) return;

@@ -7,14 +7,16 @@
  * at most. At JS_PRESSURE_BYTES it holds every publisher.
  *
  * A message also counts for the consumers that apply must tell of it, since thousands of them make
- * a small message as slow as a large one. So does having to read its subject's row.
- * Thread: loop. */
+ * a small message as slow as a large one. So does having to read its subject's row. Acks
+ * count in the same way if apply has to read for them. Thread: loop. */
 #pragma once
 
 #include "broker/js/common/js.h"
 
 /* Returns what a message costs besides its bytes, counted in consumers. */
 size_t pressure_weight(struct stream *s, struct text subject);
+/* The same for so many commands that each need a read. */
+size_t pressure_weight_of_reads(size_t reads);
 /* Call after proposing a client's message. Releases nobody. */
 void pressure_published(struct engine *e, const struct message *m, size_t weight);
 /* Released clients are parsed during this call, so make it outside of apply and of a delivery. */
