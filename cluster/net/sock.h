@@ -16,7 +16,7 @@ struct sock_listener;
 struct sock_events {
     /* Bytes arrived in the owner's buffer (see room). */
     void (*data)(struct sock *s, size_t bytes);
-    /* Where the next bytes go; asked before each read. 0 bytes: don't read now (call resume later). */
+    /* Where the next bytes go; asked before each read, and after the last. 0 bytes: don't read now (call resume later). */
     void *(*room)(struct sock *s, size_t *bytes);
     /* All that was written has gone to the kernel. */
     void (*drained)(struct sock *s);

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <uv.h>
@@ -59,6 +60,8 @@ struct sock_uv {
     bool closing, reset;
     int rc;
     union address peer, local;
+    bool owner_busy; /* It is processing a read, or has paused. */
+    int failure;     /* The errno of a failure that is not reported yet, or 0. */
 };
 
 struct sock_listener {
@@ -151,33 +154,65 @@ static void watch(struct sock_uv *s, int events)
     if (rc != 0) sock_fail(s, 0);
 }
 
-/* Starts no read after `until_ns`, but the first. */
-static void sock_read(struct sock_uv *s, uint64_t until_ns)
+/* Returns NULL if the owner has paused. It then gets no event until it resumes. */
+static void *sock_room(struct sock_uv *s, size_t *bytes)
 {
-    for (int i = 0; i < READS_MAX && !s->closing && (i == 0 || uv_hrtime() < until_ns); i++) {
-        size_t room = 0;
-        void *to = s->sock.events->room(&s->sock, &room);
-        if (s->closing) return;
-        if (room == 0) {
-            watch(s, s->watched & ~UV_READABLE);
-            return;
-        }
-        ssize_t n = recv(s->fd, to, room, 0);
-        if (n > 0) {
-            s->sock.events->data(&s->sock, (size_t)n);
-            if ((size_t)n < room) return;
-        } else if (n == 0) {
-            sock_end(s, 0, false);
-        } else if (errno == EAGAIN) {
-            return;
-        } else if (errno != EINTR) {
-            sock_fail(s, errno);
-        }
-    }
+    void *to = s->sock.events->room(&s->sock, bytes);
+    if (*bytes == 0) watch(s, s->watched & ~UV_READABLE);
+    return *bytes == 0 || s->closing ? NULL : to;
 }
 
-/* status < 0: the kernel reports an error on the socket; libuv has stopped watching. The bytes
- * before the error are still read, then recv tells which it was. */
+/* Returns true if more may be waiting. */
+static bool sock_receive(struct sock_uv *s, void *to, size_t room)
+{
+    ssize_t n = recv(s->fd, to, room, 0);
+    if (n > 0) {
+        s->sock.events->data(&s->sock, (size_t)n);
+        return (size_t)n == room;
+    }
+    if (n < 0 && errno == EINTR) return true;
+    if (s->failure != 0) {
+        sock_fail(s, s->failure);
+    } else if (n == 0) {
+        sock_end(s, 0, false);
+    } else if (errno != EAGAIN) {
+        sock_fail(s, errno);
+    }
+    return false;
+}
+
+static void sock_read(struct sock_uv *s)
+{
+    uint64_t until_ns = uv_hrtime() + READS_NS;
+    size_t room = 0;
+    void *to = NULL;
+    bool more = true;
+    s->owner_busy = true;
+    for (int i = 1; !s->closing && (to = sock_room(s, &room)) != NULL && more; i++)
+        more = sock_receive(s, to, room) && i < READS_MAX && uv_hrtime() < until_ns;
+    s->owner_busy = to == NULL;
+}
+
+/* A client may send a burst and close at once, which resets the connection if it has left anything
+ * unread. What it sent still counts, so the failure is reported only after the owner has taken
+ * that. Until then writes are dropped, as they would be if the reset were still on its way. */
+static void sock_fail_later(struct sock_uv *s, int number)
+{
+    if (s->failure == 0) s->failure = number != 0 ? number : EIO;
+    watch(s, UV_READABLE);
+}
+
+/* Returns false if the connection has ended now. */
+static bool sock_write_failed(struct sock_uv *s, int number)
+{
+    int unread = 0;
+    bool input = s->owner_busy || (ioctl(s->fd, FIONREAD, &unread) == 0 && unread != 0);
+    bool later = input && (number == ECONNRESET || number == EPIPE);
+    (later ? sock_fail_later : sock_fail)(s, number);
+    return later;
+}
+
+/* status < 0: the kernel reports an error on the socket; libuv has stopped watching. */
 static void sock_event(uv_poll_t *poll, int status, int events)
 {
     struct sock_uv *s = poll->data;
@@ -185,16 +220,16 @@ static void sock_event(uv_poll_t *poll, int status, int events)
         int number = 0;
         socklen_t bytes = sizeof number;
         s->watched = 0;
-        sock_read(s, UINT64_MAX);
         getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &number, &bytes);
-        sock_fail(s, number);
+        sock_fail_later(s, number);
+        sock_read(s);
         return;
     }
     if (events & UV_WRITABLE) {
         watch(s, s->watched & ~UV_WRITABLE);
         s->sock.events->drained(&s->sock);
     }
-    if (!s->closing && (events & UV_READABLE)) sock_read(s, uv_hrtime() + READS_NS);
+    if (!s->closing && (events & UV_READABLE)) sock_read(s);
 }
 
 /* One sendmsg over the next parts, from `skip` bytes into the first. */
@@ -227,12 +262,10 @@ static ptrdiff_t uv_sock_write(struct sock *sock, const struct sock_part *parts,
     if (s->closing) return E_NET;
     for (size_t i = 0; i < count; i++)
         total += parts[i].bytes;
+    if (s->failure != 0) return (ptrdiff_t)total;
     while (taken < total) {
         ssize_t n = send_parts(s->fd, parts + at, count - at, skip);
-        if (n < 0 && errno != EAGAIN) {
-            sock_fail(s, errno);
-            return E_NET;
-        }
+        if (n < 0 && errno != EAGAIN) return sock_write_failed(s, errno) ? (ptrdiff_t)total : E_NET;
         if (n <= 0) {
             watch(s, s->watched | UV_WRITABLE);
             break;
@@ -247,6 +280,7 @@ static ptrdiff_t uv_sock_write(struct sock *sock, const struct sock_part *parts,
 static void uv_sock_resume(struct sock *sock)
 {
     struct sock_uv *s = sock_self(sock);
+    s->owner_busy = false;
     watch(s, s->watched | UV_READABLE);
 }
 

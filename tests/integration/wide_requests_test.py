@@ -1,5 +1,14 @@
 """wide_requests_test - requests that the server prepares or counts in parts keep their order and their results."""
 
+import fcntl
+import socket
+import termios
+import time
+
+import pytest
+
+from servers import eventually
+
 KEYS = 70_000  # More than one part of a count, and several of a survey.
 
 
@@ -40,3 +49,27 @@ def test_a_long_list_is_counted_before_the_answer(env):
         assert c.api("CONSUMER.CREATE.S.c", request)["num_pending"] == count
     answer = c.api("CONSUMER.RESET.S.c")
     assert (answer["num_pending"], answer["reset_seq"]) == (KEYS // 2, 1)
+
+
+@pytest.mark.parametrize("subscriptions, count, last", [(2000, 1000, b""), (2000, 1000, b"PING\r\n"), (0, 9000, b"")])
+def test_a_burst_is_stored_although_its_client_resets_the_connection(env, subscriptions, count, last):
+    """The node pauses the publisher for the time that its messages take, or for their consumers."""
+    env.only_gannet()
+    server = env.server()
+    c = server.client()
+    c.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+    for i in range(0 if subscriptions else 200):
+        config = {"durable_name": f"c{i}", "ack_policy": "explicit"}
+        c.api(f"CONSUMER.CREATE.S.c{i}", {"stream_name": "S", "config": config})
+    with socket.create_connection(("127.0.0.1", server.port)) as reader:
+        subs = b"".join(b"SUB s %d\r\n" % i for i in range(subscriptions))
+        reader.sendall(b'CONNECT {"verbose":false}\r\n' + subs + b"PING\r\n")
+        while b"PONG" not in reader.recv(4096):
+            pass
+        with socket.create_connection(("127.0.0.1", server.port)) as publisher:
+            publisher.recv(1, socket.MSG_PEEK)  # Closing with unread bytes sends a reset.
+            half = b"PUB s 0\r\n\r\n" * (count // 2)
+            publisher.sendall(b'CONNECT {"verbose":false}\r\n' + half + last + half)
+            while fcntl.ioctl(publisher, termios.TIOCOUTQ, bytes(4)) != bytes(4):
+                time.sleep(0.001)
+        eventually(lambda: c.api("STREAM.INFO.S")["state"]["messages"] == count, 30, "all messages")
