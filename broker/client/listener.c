@@ -45,8 +45,8 @@ static void flush_some(struct listener *l, struct list *conns)
     }
 }
 
-/* A message for thousands of clients is written over several iterations of the loop. Clients that
- * get something meanwhile don't wait behind those. */
+/* A message for thousands of clients is written over several iterations of the loop. Other
+ * clients don't wait behind those. */
 static void listener_flush(struct env_defer *d)
 {
     struct listener *l = CONTAINER_OF(d, struct listener, flush_defer);

@@ -2,13 +2,10 @@
 #include "store/state/backup.h"
 
 #include "store/base/err.h"
-#include "store/base/limits.h"
 #include "store/base/subject_match.h"
 #include "store/state/apply.h"
 #include "store/state/rows.h"
 #include "store/state/stream_rules.h"
-
-#define RECORD_BYTES_MAX (LIMIT_PAYLOAD_BYTES + LIMIT_HEADER_BYTES + LIMIT_SUBJECT_BYTES + 64)
 
 static size_t begin(struct writer *w, enum backup_kind kind)
 {
@@ -127,7 +124,7 @@ int backup_record(struct text t, size_t *bytes, uint8_t *kind)
     if (t.bytes < BACKUP_RECORD_BYTES) return 0;
     *kind = reader_u8(&r);
     uint32_t length = reader_u32(&r);
-    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_GONE || length > RECORD_BYTES_MAX)
+    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_GONE || length > BACKUP_BODY_BYTES_MAX)
         return E_MALFORMED;
     if (reader_left(&r) >= length) *bytes = BACKUP_RECORD_BYTES + length;
     return 0;

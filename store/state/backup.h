@@ -16,6 +16,7 @@
  * they came, and apply checks them. Thread: the state's. */
 #pragma once
 
+#include "store/base/limits.h"
 #include "store/base/reader.h"
 #include "store/base/writer.h"
 #include "store/state/stream.h"
@@ -24,6 +25,7 @@
 #define BACKUP_HEAD "GNTB\1\0\0\0"
 #define BACKUP_HEAD_BYTES 8
 #define BACKUP_RECORD_BYTES 5       /* The kind and the length. */
+#define BACKUP_BODY_BYTES_MAX (LIMIT_PAYLOAD_BYTES + LIMIT_HEADER_BYTES + LIMIT_SUBJECT_BYTES + 64)
 #define BACKUP_GONE_MAX 256         /* Each removal may read a block. */
 #define BACKUP_UNCOUNTED UINT64_MAX /* From LEVEL_BACKUP on. */
 

@@ -347,7 +347,10 @@ int archive_consumer_read(struct text name,
         read_state(&r, root);
         if (r.bad) why = "its state is malformed";
         /* A direct consumer serves a mirror on the other server, which creates it again. */
+        size_t start = records->bytes + BACKUP_RECORD_BYTES;
         if (!r.bad && !r.consumer.config.direct) backup_put_consumer(records, &r.consumer);
+        if (records->bytes > start + BACKUP_BODY_BYTES_MAX)
+            why = "it has too many unacknowledged messages; make the backup without consumers";
         archive_consumer_close(&r.consumer);
     }
     json_decref(root);

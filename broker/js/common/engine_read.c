@@ -59,7 +59,8 @@ void engine_read_more(struct engine *e)
 
 void engine_read_resume(struct engine *e, struct list *reads)
 {
-    uint64_t until = e->worked + JS_TURN_BYTES;
+    bool rests = env_mono_exact(e->o.env).ns < e->reads_resume.ns;
+    uint64_t until = rests ? 0 : e->worked + JS_TURN_BYTES;
     for (struct list_node *n; (n = list_pop_front(reads)) != NULL;) {
         struct js_read *r = CONTAINER_OF(n, struct js_read, node);
         if (r->account == NULL || e->worked < until) {

@@ -216,7 +216,7 @@ static void deliver_pick_fresh(struct js_consumer *jc,
         p->fresh[p->fresh_count++] = m.seq;
         jc->leader.position = m.seq;
         available--;
-        if (!jc->consumer->config.headers_only) p->payload += m.body.bytes;
+        p->payload += m.header.bytes + (jc->consumer->config.headers_only ? 0 : m.body.bytes);
     }
 }
 

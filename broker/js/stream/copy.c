@@ -19,6 +19,7 @@
 
 #define COPY_MESSAGES 500   /* of one command: a turn stays below 5 ms */
 #define PIECE_MESSAGES 1000 /* Of a command that catches up: a node has only one in flight. */
+#define CATCH_UP_LAG 20000  /* Far more than a burst of publishes. */
 #define COPY_ACCOUNTS_MAX 8 /* that a request passes through */
 
 /* ---- whose stream it is ---- */
@@ -201,7 +202,7 @@ static void copy_done(struct proposal *p, const void *result)
     free(f);
 }
 
-/* Catching up is bulk work. A source that only follows its origin doesn't wait behind that. */
+/* Catching up is bulk work, whose pieces wait for each other and for slower nodes. */
 static void copy_propose(struct js_stream *js, size_t source, bool catches_up)
 {
     struct engine *e = js->engine;
@@ -225,7 +226,7 @@ static void copy_stream(struct js_stream *js)
     for (size_t i = 0; i < count && !js->copying && !js->copy_blocked; i++) {
         size_t at = js->copy_at++ % count;
         struct stream_source_info info = copy_info(js, at);
-        if (info.due) copy_propose(js, at, info.lag > COPY_MESSAGES);
+        if (info.due) copy_propose(js, at, info.lag > CATCH_UP_LAG);
     }
 }
 

@@ -151,14 +151,14 @@ static void a_mirror_catches_up_in_pieces_and_follows_without(void **test)
 {
     (void)test;
     stream("S", "");
-    fill(3000, 10);
+    fill(23000, 10);
     unsigned pieces = world->pieces;
     stream("M", ",'mirror':{'name':'S'}");
     world_wait(100 * NS_PER_MS);
     assert_int_equal(world->pieces - pieces, 3);
     fill(10, 10);
     assert_int_equal(world->pieces - pieces, 3);
-    assert_holds(request("$JS.API.STREAM.INFO.M", ""), json("'messages':3010"));
+    assert_holds(request("$JS.API.STREAM.INFO.M", ""), json("'messages':23010"));
 }
 
 int main(void)
