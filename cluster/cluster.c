@@ -15,6 +15,7 @@
 #include "cluster/greeter.h"
 #include "cluster/known_nodes.h"
 #include "cluster/peer.h"
+#include "cluster/relay.h"
 #include "cluster/routes.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
@@ -332,6 +333,7 @@ void cluster_close(struct cluster *c, void (*done)(void *ctx), void *ctx)
     c->closed = done;
     c->closed_ctx = ctx;
     env_timer_stop(&c->sweep);
+    relay_on(c, NULL, NULL);
     routes_close(c);
     routes_orphan(c);
     c->o.net->ops->unlisten(c->listener);

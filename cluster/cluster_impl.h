@@ -35,6 +35,12 @@ struct cluster {
     uint32_t required; /* feature level of whoever is let in */
     void (*relay)(void *ctx, node_id from, const struct relay_message *m);
     void *relay_ctx;
+    struct relay_backlog {
+        struct list messages; /* Valid while `bytes` is not 0. */
+        uint64_t bytes;
+        unsigned counted;
+        struct env_timer timer;
+    } relay_backlog;
     struct interest *interest; /* its changes go before a relayed message */
     struct env_defer turn;     /* flushes, drops, resumes; the last one frees */
     struct env_timer sweep;

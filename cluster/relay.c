@@ -3,8 +3,13 @@
  *
  * Interest travels on the control link, messages on the data link, and a request must not be
  * answered before its inbox is known: `interest` counts the frames of interest that its sender had
- * sent, and the data link waits until those were applied. */
+ * sent, and the data link waits until those were applied.
+ *
+ * The log's entries use the data link too, and a message may go to thousands of subscribers. So once
+ * a loop iteration has lasted long, further messages wait in a backlog, and the entries pass them. */
 #include "cluster/relay.h"
+
+#include <stdlib.h>
 
 #include "cluster/cluster_impl.h"
 #include "cluster/interest.h"
@@ -13,6 +18,9 @@
 #include "store/base/limits.h"
 #include "store/base/writer.h"
 
+#define TURN_NS (10 * NS_PER_MS)
+#define CLOCK_MESSAGES 16         /* The clock is read once in so many messages. */
+#define BACKLOG_BYTES_MAX MIB(16) /* Beyond this the link waits, and with it the publishers. */
 #define RELAY_LIMITED 128u
 static_assert(RELAY_QUEUES_MAX < RELAY_LIMITED, "they share a byte");
 
@@ -95,6 +103,72 @@ int relay_decode(struct slice body, struct text *queues, struct relay_message *o
     return out->body.bytes > LIMIT_PAYLOAD_BYTES ? E_MALFORMED : 0;
 }
 
+struct waiting {
+    struct list_node node;
+    node_id from;
+    struct slice body; /* A copy: a reference would keep a whole read in memory. */
+};
+
+static struct waiting *take_oldest(struct relay_backlog *b)
+{
+    struct waiting *w = CONTAINER_OF(list_pop_front(&b->messages), struct waiting, node);
+    b->bytes -= sizeof *w + w->body.bytes;
+    return w;
+}
+
+static void waiting_free(struct waiting *w)
+{
+    slice_release(&w->body);
+    free(w);
+}
+
+static void deliver_oldest(struct cluster *c)
+{
+    struct text queues[RELAY_QUEUES_MAX];
+    struct relay_message m;
+    struct waiting *w = take_oldest(&c->relay_backlog);
+    if (relay_decode(w->body, queues, &m) == 0) c->relay(c->relay_ctx, w->from, &m);
+    waiting_free(w);
+}
+
+static bool turn_is_long(struct cluster *c)
+{
+    if (++c->relay_backlog.counted % CLOCK_MESSAGES != 0) return false;
+    uint64_t began_ns = env_mono(c->o.env).ns;
+    return env_mono_exact(c->o.env).ns - began_ns >= TURN_NS;
+}
+
+static void backlog_due(struct env_timer *t)
+{
+    struct cluster *c = CONTAINER_OF(t, struct cluster, relay_backlog.timer);
+    while (c->relay_backlog.bytes != 0 && !turn_is_long(c))
+        deliver_oldest(c);
+    if (c->relay_backlog.bytes != 0) env_timer_start(t, 1);
+}
+
+static void backlog_add(struct cluster *c, node_id from, struct slice body)
+{
+    struct relay_backlog *b = &c->relay_backlog;
+    struct waiting *w = check_alloc(sizeof *w);
+    *w = (struct waiting){.from = from, .body = slice_copy(body.at, body.bytes)};
+    if (b->bytes == 0) {
+        list_init(&b->messages);
+        if (b->timer.env == NULL) env_timer_init(c->o.env, &b->timer, backlog_due);
+        env_timer_start(&b->timer, 1); /* libuv would run a delay of 0 before it polls. */
+    }
+    list_push_back(&b->messages, &w->node);
+    b->bytes += sizeof *w + body.bytes;
+    while (b->bytes > BACKLOG_BYTES_MAX)
+        deliver_oldest(c);
+}
+
+static void backlog_drop(struct relay_backlog *b)
+{
+    while (b->bytes != 0)
+        waiting_free(take_oldest(b));
+    if (b->timer.env != NULL) env_timer_stop(&b->timer);
+}
+
 static void
 relay_frame(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
 {
@@ -105,6 +179,8 @@ relay_frame(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct
     if (lane != CLUSTER_DATA || relay_decode(body, queues, &m) != 0) return;
     if (m.after_interest > p->interest_applied)
         peer_hold(p, FRAME_RELAY, body, m.after_interest);
+    else if (c->relay_backlog.bytes != 0 || turn_is_long(c))
+        backlog_add(c, from->id, body);
     else
         c->relay(c->relay_ctx, from->id, &m);
 }
@@ -113,6 +189,7 @@ void relay_on(struct cluster *c,
               void (*message)(void *ctx, node_id from, const struct relay_message *m),
               void *ctx)
 {
+    if (message == NULL) backlog_drop(&c->relay_backlog);
     c->relay = message;
     c->relay_ctx = ctx;
     cluster_on(c, FRAME_RELAY, message == NULL ? NULL : relay_frame, c);

@@ -6,6 +6,8 @@
 #include "cluster/interest.h"
 #include "cluster/peer.h"
 #include "cluster/relay.h"
+
+#include <unistd.h>
 #include "store/base/writer.h"
 
 /* ---- interest, relay ---- */
@@ -151,6 +153,44 @@ static void a_message_arrives_with_its_targets(void **state)
     assert_string_equal(w->m[1].message, "11 $G a.b     0 1 q64");
 }
 
+#define SLOW_MESSAGES 200
+static int messages_before_frame;
+
+static void on_slow_message(void *ctx, node_id from, const struct relay_message *m)
+{
+    struct member *me = ctx;
+    (void)from;
+    assert_int_equal((uint8_t)m->body.at[0], me->messages++);
+    usleep(1000);
+}
+static void on_later_frame(void *ctx, struct cluster_peer *p, enum cluster_lane l, struct slice body)
+{
+    (void)p, (void)l, (void)body;
+    messages_before_frame = ((struct member *)ctx)->messages;
+}
+static bool all_slow_messages(struct world *w)
+{
+    return w->m[1].messages == SLOW_MESSAGES && messages_before_frame >= 0;
+}
+
+static void slow_messages_keep_their_order_and_let_other_frames_pass(void **state)
+{
+    struct world *w = *state;
+    world_start_pair(w, 2, 1);
+    relay_on(w->m[1].c, on_slow_message, &w->m[1]);
+    cluster_on(w->m[1].c, FRAME_DIGEST, on_later_frame, &w->m[1]);
+    messages_before_frame = -1;
+    for (int i = 0; i < SLOW_MESSAGES; i++) {
+        char number = (char)i;
+        struct relay_message m = {.subject = TEXT("a"), .body = {&number, 1}, .plain = true};
+        relay_send(w->m[0].c, 12, &m);
+    }
+    struct slice body = slice_copy("x", 1);
+    cluster_send(w->m[0].c, 12, CLUSTER_DATA, FRAME_DIGEST, &body, 1);
+    REACH(w, all_slow_messages);
+    assert_in_range(messages_before_frame, 0, SLOW_MESSAGES - 1);
+}
+
 /* A relayed message, written by hand: it names more interest than was told. */
 static void send_early(struct world *w, uint64_t after_interest, const char *subject)
 {
@@ -280,6 +320,7 @@ int main(void)
         WORLD_TEST(a_peer_that_comes_up_gets_all_interest_then_changes),
         WORLD_TEST(a_node_may_listen_to_more_than_a_queue_holds),
         WORLD_TEST(a_message_arrives_with_its_targets),
+        WORLD_TEST(slow_messages_keep_their_order_and_let_other_frames_pass),
         WORLD_TEST(a_message_waits_for_the_interest_that_it_depends_on),
         WORLD_TEST(a_message_names_the_interest_of_its_own_turn),
         WORLD_TEST(a_message_on_the_control_link_ends_the_peer),
