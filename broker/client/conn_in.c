@@ -12,6 +12,7 @@
 #define CONN_STALL_NS (4 * NS_PER_MS) /* a publisher that fills somebody's queue waits so long */
 
 #define CONN_PARSE_NS (20 * NS_PER_MS) /* A client whose operations have taken this long pauses. */
+#define CONN_LATE_NS (250 * NS_PER_US) /* The same, once others have taken that long already. */
 #define CONN_CLOCK_OPS 16              /* The clock is read once in so many operations. */
 
 static bool conn_reads(const struct conn *c)
@@ -89,8 +90,10 @@ void conn_stall_due(struct wheel_entry *e)
 /* One read may hold thousands of requests, or of messages that each go to thousands. */
 static void conn_limit_time(struct conn *c, struct mono began)
 {
-    uint64_t took_ns = env_mono_exact(c->listener->o.env).ns - began.ns;
-    if (took_ns >= CONN_PARSE_NS && conn_reads(c)) conn_yield(c);
+    uint64_t turn_began_ns = env_mono(c->listener->o.env).ns;
+    uint64_t now_ns = env_mono_exact(c->listener->o.env).ns;
+    bool late = now_ns - turn_began_ns >= CONN_PARSE_NS;
+    if (now_ns - began.ns >= (late ? CONN_LATE_NS : CONN_PARSE_NS) && conn_reads(c)) conn_yield(c);
 }
 
 /* Takes off all operations that are complete; returns the bytes done with. */

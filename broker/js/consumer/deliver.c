@@ -297,6 +297,7 @@ void deliver_propose(struct js_consumer *jc,
     f->ahead = p->ahead;
     f->bytes = slot->bytes;
     f->payload = p->payload;
+    e->sent_work += SEND_WORK * (uint64_t)(f->fresh + f->again) + f->payload / SEND_BYTES_PER_WORK;
     f->last = p->fresh_count != 0 ? p->fresh[p->fresh_count - 1] : expected;
     if (p->skip_to > f->last) f->last = p->skip_to;
     list_push_back(&jc->leader.flights, &f->node);

@@ -124,6 +124,36 @@ static void costly_messages_of_one_read_are_processed_in_parts(void **state)
     router_unsubscribe(f->router, &slow);
 }
 
+static uint64_t turn_ns; /* How long the loop iteration has lasted. */
+
+static struct mono turn_clock(struct env *e)
+{
+    turn_ns += NS_PER_MS / 10;
+    return (struct mono){env_mono(e).ns + turn_ns};
+}
+
+static void a_client_gets_less_time_late_in_an_iteration(void **state)
+{
+    static char burst[1000 * sizeof "PING\r\n"];
+    static struct env_ops ops;
+    struct fixture *f = *state;
+    struct fake_sock *early = client(f, QUIET);
+    struct fake_sock *late = client(f, QUIET);
+    size_t bytes = 0;
+    ops = *f->env.base.ops;
+    ops.mono_exact = turn_clock;
+    f->env.base.ops = &ops;
+    for (unsigned i = 0; i < 1000; i++) {
+        bytes += (size_t)snprintf(burst + bytes, sizeof burst - bytes, "PING\r\n");
+    }
+    (void)fake_feed(early, burst, bytes, SIZE_MAX);
+    turn_ns = 20 * NS_PER_MS;
+    (void)fake_feed(late, burst, bytes, SIZE_MAX);
+    fake_turn(&f->env);
+    assert_int_equal(strlen(fake_got(early)), bytes);
+    assert_in_range(strlen(fake_got(late)), 1, bytes / 10);
+}
+
 static struct fake_env *slow_clock;
 
 static ptrdiff_t write_slowly(struct sock *s, const struct sock_part *parts, size_t count)
@@ -160,6 +190,8 @@ static void an_answer_passes_a_message_for_very_many_clients(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_client_gets_less_time_late_in_an_iteration, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_answer_passes_a_message_for_very_many_clients, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(costly_messages_of_one_read_are_processed_in_parts, setup,

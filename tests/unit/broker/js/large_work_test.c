@@ -69,6 +69,26 @@ static void large_messages_are_delivered_a_few_at_a_time(void **test)
     router_unsubscribe(world->router, &sub);
 }
 
+static void deliveries_of_many_consumers_are_spread_over_entries(void **test)
+{
+    (void)test;
+    struct sub sub;
+    stream("S", "");
+    fill(100, 10);
+    for (unsigned i = 0; i < 300; i++) {
+        char name[16];
+        char config[100];
+        (void)snprintf(name, sizeof name, "c%u", i);
+        (void)snprintf(config, sizeof config,
+                       "'durable_name':'c%u','ack_policy':'explicit','deliver_subject':'to'", i);
+        consumer("S", name, config);
+    }
+    subscribe(&sub);
+    wait_for(300 * 100);
+    assert_in_range(most_in_entry, 1, 20000);
+    router_unsubscribe(world->router, &sub);
+}
+
 static void requests_that_waited_for_one_block_are_answered_in_parts(void **test)
 {
     (void)test;
@@ -165,6 +185,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WORLD_TEST(large_messages_are_delivered_a_few_at_a_time),
+        WORLD_TEST(deliveries_of_many_consumers_are_spread_over_entries),
         WORLD_TEST(requests_that_waited_for_one_block_are_answered_in_parts),
         WORLD_TEST(slow_requests_are_answered_with_pauses),
         WORLD_TEST(scattered_acks_of_messages_on_disk_hold_their_client),
