@@ -8,6 +8,7 @@
 #include "cluster/cluster_impl.h"
 #include "cluster/gossip.h"
 #include "cluster/routes.h"
+#include "cluster/relay.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 
@@ -182,6 +183,7 @@ static void log_down(const struct peer *p, enum hello_reason reason, bool dead)
 
 void peer_drop(struct peer *p, enum hello_reason reason, bool dead)
 {
+    if (p->pub.up) relay_flush(p->cluster);
     bool was_up = p->pub.up;
     bool linked = peer_linked(p);
     p->pub.up = p->pub.judged = p->pub.apart = p->resume = false;

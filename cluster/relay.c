@@ -20,7 +20,7 @@
 
 #define TURN_NS (10 * NS_PER_MS)
 #define CLOCK_MESSAGES 16         /* The clock is read once in so many messages. */
-#define BACKLOG_BYTES_MAX MIB(16) /* Beyond this the link waits, and with it the publishers. */
+#define BACKLOG_BYTES_MAX MIB(16) /* The excess is delivered at once, however long that takes. */
 #define RELAY_LIMITED 128u
 static_assert(RELAY_QUEUES_MAX < RELAY_LIMITED, "they share a byte");
 
@@ -131,17 +131,17 @@ static void deliver_oldest(struct cluster *c)
     waiting_free(w);
 }
 
-static bool turn_is_long(struct cluster *c)
+static bool time_is_up(struct cluster *c, struct mono began)
 {
     if (++c->relay_backlog.counted % CLOCK_MESSAGES != 0) return false;
-    uint64_t began_ns = env_mono(c->o.env).ns;
-    return env_mono_exact(c->o.env).ns - began_ns >= TURN_NS;
+    return env_mono_exact(c->o.env).ns - began.ns >= TURN_NS;
 }
 
 static void backlog_due(struct env_timer *t)
 {
     struct cluster *c = CONTAINER_OF(t, struct cluster, relay_backlog.timer);
-    while (c->relay_backlog.bytes != 0 && !turn_is_long(c))
+    struct mono began = env_mono_exact(c->o.env);
+    while (c->relay_backlog.bytes != 0 && !time_is_up(c, began))
         deliver_oldest(c);
     if (c->relay_backlog.bytes != 0) env_timer_start(t, 1);
 }
@@ -162,6 +162,12 @@ static void backlog_add(struct cluster *c, node_id from, struct slice body)
         deliver_oldest(c);
 }
 
+void relay_flush(struct cluster *c)
+{
+    while (c->relay_backlog.bytes != 0)
+        deliver_oldest(c);
+}
+
 static void backlog_drop(struct relay_backlog *b)
 {
     while (b->bytes != 0)
@@ -179,7 +185,7 @@ relay_frame(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct
     if (lane != CLUSTER_DATA || relay_decode(body, queues, &m) != 0) return;
     if (m.after_interest > p->interest_applied)
         peer_hold(p, FRAME_RELAY, body, m.after_interest);
-    else if (c->relay_backlog.bytes != 0 || turn_is_long(c))
+    else if (c->relay_backlog.bytes != 0 || time_is_up(c, env_mono(c->o.env)))
         backlog_add(c, from->id, body);
     else
         c->relay(c->relay_ctx, from->id, &m);

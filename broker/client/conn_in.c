@@ -204,10 +204,21 @@ void conn_continue(struct conn *c)
     if (!list_linked(&c->in_held)) conn_resume(c);
 }
 
+/* What the client has sent still counts, but its share of messages must go to others. */
+static bool on_broken(struct sock *s)
+{
+    struct conn *c = s->owner;
+    (void)conn_subs_shed(c);
+    return c->state < CONN_ENDING;
+}
+
 void conn_take(struct conn *c, struct sock *s)
 {
-    static const struct sock_events events = {
-        .data = on_data, .room = on_room, .drained = conn_drained, .closed = conn_closed};
+    static const struct sock_events events = {.data = on_data,
+                                              .room = on_room,
+                                              .drained = conn_drained,
+                                              .closed = conn_closed,
+                                              .broken = on_broken};
     c->sock = s;
     s->owner = c;
     s->events = &events;

@@ -23,12 +23,19 @@ struct sock_events {
     /* The connection is over: rc 0 the peer closed it, E_NET it broke, E_CANCELED our own close; exactly once, last
      * call. reset: closed by the peer's kernel, a sign that the process died. */
     void (*closed)(struct sock *s, int rc, bool reset);
+    /* Nothing reaches the peer any more, but some of its input may be left. If the owner returns true, it still gets
+     * that input, also after a pause, and `closed` follows it; writes are dropped meanwhile. May be NULL: false. */
+    bool (*broken)(struct sock *s);
 };
 struct sock {
     const struct sock_ops *ops;
     const struct sock_events *events;
     void *owner;
 };
+static inline bool sock_tell_broken(struct sock *s)
+{
+    return s->events->broken != NULL && s->events->broken(s);
+}
 struct sock_part {
     const void *at;
     size_t bytes;

@@ -462,7 +462,14 @@ static void below_closed(struct sock *below, int rc, bool reset)
     free(t);
 }
 
+static bool below_broken(struct sock *below)
+{
+    struct sock_tls *t = below->owner;
+    return t->state == TLS_OPEN && sock_tell_broken(&t->sock);
+}
+
 static const struct sock_events below_events = {.data = below_data,
+                                                .broken = below_broken,
                                                 .room = below_room,
                                                 .drained = below_drained,
                                                 .closed = below_closed};

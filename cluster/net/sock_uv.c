@@ -3,8 +3,9 @@
  * is allocated for either.
  *
  * Life of a connection: made by accept or dial, reading as soon as its owner is known; `closing`
- * from the first of close(), an error, the peer's end; closed() from libuv's close callback;
- * then freed. A dial: resolve on libuv's pool, then one address after the other; each gets its
+ * from the first of close(), the peer's end, and an error (which may wait for the input before it);
+ * closed() from libuv's close callback; then freed.
+ * A dial: resolve on libuv's pool, then one address after the other; each gets its
  * share of what is left of the time, so that a first address that swallows packets doesn't cost the
  * others theirs. */
 #include "cluster/net/sock.h"
@@ -23,6 +24,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "cluster/net/address.h"
 #include "cluster/net/listen_fd.h"
 #include "store/base/err.h"
 #include "store/base/list.h"
@@ -45,12 +47,6 @@ struct net_uv {
     int early_fd, early_port; /* net_uv_listen_early; fd -1: none */
 };
 
-union address {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-};
-
 struct sock_uv {
     struct sock sock; /* first */
     struct net_uv *net;
@@ -61,6 +57,7 @@ struct sock_uv {
     int rc;
     union address peer, local;
     bool owner_busy; /* It is processing a read, or has paused. */
+    bool told_broken, input_wanted;
     int failure;     /* The errno of a failure that is not reported yet, or 0. */
 };
 
@@ -154,7 +151,7 @@ static void watch(struct sock_uv *s, int events)
     if (rc != 0) sock_fail(s, 0);
 }
 
-/* Returns NULL if the owner has paused. It then gets no event until it resumes. */
+/* Returns NULL if the owner has paused. Nothing is read then until it resumes. */
 static void *sock_room(struct sock_uv *s, size_t *bytes)
 {
     void *to = s->sock.events->room(&s->sock, bytes);
@@ -171,10 +168,10 @@ static bool sock_receive(struct sock_uv *s, void *to, size_t room)
         return (size_t)n == room;
     }
     if (n < 0 && errno == EINTR) return true;
-    if (s->failure != 0) {
+    if (n == 0 && (s->failure == 0 || s->failure == EPIPE)) {
+        sock_end(s, 0, s->failure != 0); /* With EPIPE the peer closed before we wrote. */
+    } else if (s->failure != 0) {
         sock_fail(s, s->failure);
-    } else if (n == 0) {
-        sock_end(s, 0, false);
     } else if (errno != EAGAIN) {
         sock_fail(s, errno);
     }
@@ -207,9 +204,21 @@ static bool sock_write_failed(struct sock_uv *s, int number)
 {
     int unread = 0;
     bool input = s->owner_busy || (ioctl(s->fd, FIONREAD, &unread) == 0 && unread != 0);
-    bool later = input && (number == ECONNRESET || number == EPIPE);
+    bool later =
+        input && s->sock.events->broken != NULL && (number == ECONNRESET || number == EPIPE);
     (later ? sock_fail_later : sock_fail)(s, number);
     return later;
+}
+
+static void sock_read_failed(struct sock_uv *s)
+{
+    if (!s->told_broken) {
+        s->told_broken = true;
+        s->input_wanted = sock_tell_broken(&s->sock);
+        if (s->input_wanted && !s->closing) s->sock.events->drained(&s->sock);
+    }
+    sock_read(s);
+    if (!s->input_wanted) sock_fail(s, s->failure);
 }
 
 /* status < 0: the kernel reports an error on the socket; libuv has stopped watching. */
@@ -222,7 +231,9 @@ static void sock_event(uv_poll_t *poll, int status, int events)
         s->watched = 0;
         getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &number, &bytes);
         sock_fail_later(s, number);
-        sock_read(s);
+    }
+    if (s->failure != 0) {
+        sock_read_failed(s);
         return;
     }
     if (events & UV_WRITABLE) {
@@ -287,25 +298,6 @@ static void uv_sock_resume(struct sock *sock)
 static void uv_sock_close(struct sock *sock)
 {
     sock_end(sock_self(sock), E_CANCELED, false);
-}
-
-static void address_text(const union address *a, char *out, size_t bytes)
-{
-    char host[INET6_ADDRSTRLEN] = "?";
-    bool v6 = a->any.sa_family == AF_INET6;
-    unsigned port = ntohs(v6 ? a->v6.sin6_port : a->v4.sin_port);
-    if (v6) {
-        uv_ip6_name(&a->v6, host, sizeof host);
-        /* A dual-stack listener shows IPv4 peers as ::ffff:a.b.c.d; people expect a.b.c.d. */
-        bool mapped = IN6_IS_ADDR_V4MAPPED(&a->v6.sin6_addr);
-        if (mapped)
-            snprintf(out, bytes, "%s:%u", host + 7, port);
-        else
-            snprintf(out, bytes, "[%s]:%u", host, port);
-        return;
-    }
-    if (a->any.sa_family == AF_INET) uv_ip4_name(&a->v4, host, sizeof host);
-    snprintf(out, bytes, "%s:%u", host, port);
 }
 
 static void uv_peer_text(struct sock *sock, char *out, size_t bytes)

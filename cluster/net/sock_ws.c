@@ -193,17 +193,17 @@ static size_t read_payload(struct sock_ws *w, uint8_t *to, size_t room)
     return bytes;
 }
 
-/* Passes payload to the owner, or pauses if the owner has no free space. */
+/* Passes payload to the owner, and pauses if the owner has no free space, before or after. Otherwise
+ * a close could overtake what a paused owner has not processed yet. */
 static void ws_deliver(struct sock_ws *w)
 {
     size_t room = 0;
     void *to = w->sock.events->room(&w->sock, &room);
-    if (w->closed) return;
-    if (room == 0) {
-        w->paused = true;
-        return;
+    if (!w->closed && room != 0) {
+        w->sock.events->data(&w->sock, read_payload(w, to, room));
+        if (!w->closed) (void)w->sock.events->room(&w->sock, &room);
     }
-    w->sock.events->data(&w->sock, read_payload(w, to, room));
+    if (!w->closed && room == 0) w->paused = true;
 }
 
 /* As far as it goes: to the end of what came, or until the owner has no room. */
@@ -403,7 +403,14 @@ static void below_closed(struct sock *below, int rc, bool reset)
     free(w);
 }
 
+static bool below_broken(struct sock *below)
+{
+    struct sock_ws *w = below->owner;
+    return !w->closed && sock_tell_broken(&w->sock);
+}
+
 static const struct sock_events below_events = {.data = below_data,
+                                                .broken = below_broken,
                                                 .room = below_room,
                                                 .drained = below_drained,
                                                 .closed = below_closed};

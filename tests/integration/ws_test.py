@@ -84,6 +84,20 @@ def test_a_slow_reader_gets_all_of_it(env):
         assert msg.data == body
 
 
+def test_a_close_does_not_overtake_the_burst_of_a_paused_client(env):
+    env.only_gannet()
+    node = ws_node(env, more=f"jetstream {{ store_dir: '{env.folder}/store' }}")
+    plain, reader = node.client(), node.client()
+    plain.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
+    reader.send(b"".join(b"SUB s x%d\r\n" % i for i in range(2000)))
+    reader.flush()
+    with socket.create_connection(("127.0.0.1", node.ws_port)) as sock:
+        wsraw.WebSocket(sock)
+        burst = b'CONNECT {"verbose":false}\r\n' + b"PUB s 0\r\n\r\n" * 1000
+        sock.sendall(wsraw.frame(wsraw.BINARY, burst) + wsraw.frame(wsraw.CLOSE, b""))
+        servers.eventually(lambda: plain.api("STREAM.INFO.S")["state"]["messages"] == 1000, 30, "all messages")
+
+
 def test_over_tls(env):
     ca = certs.Authority(env.folder + "/ca")
     cert, key = ca.make("server")

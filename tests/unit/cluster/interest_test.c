@@ -173,9 +173,14 @@ static bool all_slow_messages(struct world *w)
     return w->m[1].messages == SLOW_MESSAGES && messages_before_frame >= 0;
 }
 
-static void slow_messages_keep_their_order_and_let_other_frames_pass(void **state)
+static bool later_frame_came(struct world *w)
 {
-    struct world *w = *state;
+    (void)w;
+    return messages_before_frame >= 0;
+}
+
+static void send_slow_messages(struct world *w)
+{
     world_start_pair(w, 2, 1);
     relay_on(w->m[1].c, on_slow_message, &w->m[1]);
     cluster_on(w->m[1].c, FRAME_DIGEST, on_later_frame, &w->m[1]);
@@ -187,8 +192,29 @@ static void slow_messages_keep_their_order_and_let_other_frames_pass(void **stat
     }
     struct slice body = slice_copy("x", 1);
     cluster_send(w->m[0].c, 12, CLUSTER_DATA, FRAME_DIGEST, &body, 1);
+}
+
+static void slow_messages_keep_their_order_and_let_other_frames_pass(void **state)
+{
+    struct world *w = *state;
+    send_slow_messages(w);
     REACH(w, all_slow_messages);
     assert_in_range(messages_before_frame, 0, SLOW_MESSAGES - 1);
+}
+
+static bool sender_is_down(struct world *w)
+{
+    return w->m[1].downs != 0;
+}
+
+static void slow_messages_arrive_before_their_sender_is_down(void **state)
+{
+    struct world *w = *state;
+    send_slow_messages(w);
+    REACH(w, later_frame_came);
+    world_stop(w, 0);
+    REACH(w, sender_is_down);
+    assert_int_equal(w->m[1].messages, SLOW_MESSAGES);
 }
 
 /* A relayed message, written by hand: it names more interest than was told. */
@@ -321,6 +347,7 @@ int main(void)
         WORLD_TEST(a_node_may_listen_to_more_than_a_queue_holds),
         WORLD_TEST(a_message_arrives_with_its_targets),
         WORLD_TEST(slow_messages_keep_their_order_and_let_other_frames_pass),
+        WORLD_TEST(slow_messages_arrive_before_their_sender_is_down),
         WORLD_TEST(a_message_waits_for_the_interest_that_it_depends_on),
         WORLD_TEST(a_message_names_the_interest_of_its_own_turn),
         WORLD_TEST(a_message_on_the_control_link_ends_the_peer),

@@ -52,6 +52,16 @@ static void a_client_that_does_not_read_its_error_loses_all_subscriptions(void *
     assert_int_equal(stats_of(f).subs, 0);
 }
 
+static void a_dead_client_loses_its_subscriptions_before_its_input_ends(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_sock *s = client(f, QUIET);
+    feed(f, s, "SUB jobs workers 1\r\n");
+    assert_true(sock_tell_broken(&s->sock));
+    assert_int_equal(stats_of(f).subs, 0);
+    assert_false(s->closing);
+}
+
 static unsigned changes;
 
 static void count_change(struct router_watch *w)
@@ -190,6 +200,8 @@ static void an_answer_passes_a_message_for_very_many_clients(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_dead_client_loses_its_subscriptions_before_its_input_ends,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_client_gets_less_time_late_in_an_iteration, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_answer_passes_a_message_for_very_many_clients, setup,

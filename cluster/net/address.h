@@ -1,0 +1,15 @@
+/* address.h - an IPv4 or IPv6 socket address, and its text. Thread: any. */
+#pragma once
+
+#include <netinet/in.h>
+#include <stddef.h>
+#include <sys/socket.h>
+
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+/* Writes "host:port", or "[host]:port" for IPv6. */
+void address_text(const union address *a, char *out, size_t bytes);
