@@ -126,6 +126,7 @@ void apply_dirty_consumer(struct consumer *c)
     }
     if (c->dirty) return;
     c->dirty = true;
+    c->stream->state->rows_changed++;
     list_push_back(&c->stream->state->dirty_consumers, &c->dirty_node);
 }
 

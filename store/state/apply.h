@@ -130,7 +130,7 @@ struct state {
     struct state_item *items;   /* of a delivery */
     size_t items_max;
     char detail[512]; /* of the result at hand */
-    uint64_t deadlines_changed; /* TTLs and schedules added or removed since the last flush. */
+    uint64_t rows_changed; /* TTLs, schedules and consumers that changed since the last flush. */
     uint64_t pending_loads;     /* Pages that were loaded since the last pending_trim. */
     struct writer terminations; /* apply_remove_report */
     bool purging;     /* the command at hand is a purge */

@@ -23,7 +23,7 @@ void apply_schedule_add(struct stream *s, stream_seq seq, int64_t due_ns)
 {
     struct expiry *e = &s->apply->schedules;
     expiry_add(e, (struct expiry_entry){.due_ns = due_ns < 0 ? 1 : due_ns, .seq = seq});
-    s->state->deadlines_changed++;
+    s->state->rows_changed++;
     expiry_sweep(e, apply_publish_stored, s);
     apply_dirty_stream(s);
 }
@@ -226,7 +226,7 @@ first_living(struct apply *a, struct stream *s, const struct schedule_item *item
     while ((first = expiry_first(&s->apply->schedules)) != NULL) {
         if (expiry_before(named, *first) || store_has(s->store, first->seq)) break;
         expiry_pop(&s->apply->schedules);
-        s->state->deadlines_changed++;
+        s->state->rows_changed++;
         s->state->work++;
         a->result.rest.from = 1;
         apply_dirty_stream(s);
@@ -252,7 +252,7 @@ static void fire_one(struct apply *a, struct stream *s, const struct schedule_it
     const struct expiry_entry *first = first_living(a, s, item);
     if (first == NULL || first->seq != item->seq || first->due_ns != item->due_ns) return;
     expiry_pop(&s->apply->schedules);
-    s->state->deadlines_changed++;
+    s->state->rows_changed++;
     apply_dirty_stream(s);
     a->result.count++;
     if (!still_scheduled(s, item->seq)) return;

@@ -10,7 +10,7 @@
 #include "store/state/level.h"
 #include "store/state/rows.h"
 
-#define FLUSH_DEADLINES 32768 /* Each is a row, and a flush collects its rows on the loop. */
+#define FLUSH_ROWS 32768 /* A flush collects these on the loop. */
 
 static const struct account_limits unlimited = {-1, -1, -1, -1, -1, -1, -1, false};
 
@@ -93,7 +93,7 @@ void state_close(struct state *s)
 static void collect(void *ctx)
 {
     struct state *s = ctx;
-    s->deadlines_changed = 0;
+    s->rows_changed = 0;
     rows_save(s);
 }
 
@@ -108,7 +108,7 @@ static void flushed(void *ctx, struct store_at at)
 
 bool state_flush_due(const struct state *s)
 {
-    return s->deadlines_changed >= FLUSH_DEADLINES || store_flush_due(s->store);
+    return s->rows_changed >= FLUSH_ROWS || store_flush_due(s->store);
 }
 
 int state_flush(struct state *s, void (*done)(void *ctx, struct store_at at), void *ctx)

@@ -42,7 +42,7 @@ static bool visit_piece(struct stream *s, struct expiry_entry *from, bool load)
         if (++count == ROW_CACHE_RANGE_KEYS) break;
         if (!store_has(s->store, from->seq)) {
             expiry_delete_row(&t->resident, *from);
-            s->state->deadlines_changed++;
+            s->state->rows_changed++;
         } else if (load) {
             expiry_load(&t->resident, *from);
             t->loaded++;
@@ -84,7 +84,7 @@ void ttl_add(struct stream *s, struct expiry_entry entry)
 {
     struct ttl *t = &s->apply->ttl;
     expiry_add(&t->resident, entry);
-    s->state->deadlines_changed++;
+    s->state->rows_changed++;
     expiry_sweep(&t->resident, apply_publish_stored, s);
     if (t->paged) sweep_rows(s);
     apply_dirty_stream(s);
@@ -159,7 +159,7 @@ stream_seq ttl_take_due(struct stream *s, struct expiry_entry horizon)
     expiry_pop(&t->resident);
     t->loaded -= t->loaded != 0;
     t->removed++;
-    s->state->deadlines_changed++;
+    s->state->rows_changed++;
     apply_dirty_stream(s);
     return seq;
 }

@@ -181,11 +181,27 @@ static void a_mirror_catches_up_in_pieces_and_follows_without(void **test)
     assert_holds(request("$JS.API.STREAM.INFO.M", ""), json("'messages':23010"));
 }
 
+static void very_many_changed_consumers_call_for_a_flush(void **test)
+{
+    (void)test;
+    stream("S", ",'max_consumers':40000");
+    unsigned count = 0;
+    for (; !state_flush_due(world->state); count++) {
+        char name[16];
+        char config[64];
+        (void)snprintf(name, sizeof name, "c%u", count);
+        (void)snprintf(config, sizeof config, "'durable_name':'c%u'", count);
+        consumer("S", name, config);
+    }
+    assert_in_range(count, 10000, 35000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WORLD_TEST(large_messages_are_delivered_a_few_at_a_time),
         WORLD_TEST(deliveries_of_many_consumers_are_spread_over_entries),
+        WORLD_TEST(very_many_changed_consumers_call_for_a_flush),
         WORLD_TEST(requests_that_waited_for_one_block_are_answered_in_parts),
         WORLD_TEST(slow_requests_are_answered_with_pauses),
         WORLD_TEST(scattered_acks_of_messages_on_disk_hold_their_client),
