@@ -23,7 +23,7 @@ struct relay_message {
 /* Keeps header and body by reference to owner (the caller's reference stays the caller's). Dropped
  * when the peer isn't up. Account, subjects and queue names are at most 64 KiB each. */
 void relay_send(struct cluster *c, node_id peer, const struct relay_message *m);
-/* Who takes messages from peers: texts are borrowed, owner holds them all. Later frames of other
+/* Sets the handler for peers' messages. Texts are borrowed from `owner`. Later frames of other
  * types may pass a message. NULL drops the messages that still wait. */
 void relay_on(struct cluster *c,
               void (*message)(void *ctx, node_id from, const struct relay_message *m),
