@@ -225,8 +225,6 @@ static void load_numbers(struct consumer *c, struct reader *r)
     c->list_saved = reader_u8(r) == 1;
 }
 
-/* The config stands behind the rest, but the consumer is made of it: the numbers are read into one
- * that isn't linked yet. */
 static int load_members(struct consumer *c, struct reader *r, uint32_t level)
 {
     load_numbers(c, r);
@@ -244,6 +242,8 @@ int rows_get_detached(struct reader *r, struct consumer *out)
     return rc;
 }
 
+/* The config stands behind the rest, but the consumer is made of it: the numbers are read into one
+ * that isn't linked yet. */
 int rows_get_consumer(struct stream *stream, struct reader *r, uint32_t id)
 {
     struct consumer_config none = {0};

@@ -305,7 +305,7 @@ struct engine {
     struct list rounds;  /* struct js_consumer whose deliveries wait for the next round */
     struct mono read_at; /* what was acknowledged before is in this node's state */
     struct list readers; /* struct js_account with reads whose round is over */
-    struct mono reads_resume; /* No request runs before this time. */
+    struct mono reads_resume; /* No queued request runs before this time. */
     bool more_reads;     /* their turn has come */
     bool counted;        /* a part of what some local consumer waits for, in this turn */
     uint64_t worked;     /* bytes sent by engine_send, or as much work: a turn has its share */
