@@ -69,7 +69,7 @@ def test_the_readme_names_this_version():
 def test_the_readme_has_the_figures_of_the_benchmarks():
     table = (ROOT / "README.md").read_text().partition("## Figures")[2].partition("\n## ")[0]
     figures = re.findall(r"\| ([\d,]+) [^|]*\| ([\d.]+) \|$", table, re.M)
-    assert len(figures) == table.count("\n| ") - 1 > 0
+    assert len(figures) == table.count("\n| ") - table.count("\n|---") > 0
     benchmarks = (ROOT / "tests/bench/README.md").read_text()
     assert [(value, ratio) for value, ratio in figures if f"| {value}: **{ratio}**" not in benchmarks] == []
 
