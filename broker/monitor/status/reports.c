@@ -302,8 +302,8 @@ static bool read_report(struct slice body, struct env *env, struct report *out)
     read_name(&in, out->server_id, sizeof out->server_id);
     read_name(&in, out->version, sizeof out->version);
     size_t count = reader_u8(&in);
-    for (size_t i = 0; i < count; i++) {
-        uint64_t figure = reader_u64(&in);
+    for (size_t i = 0; i < count || i < VITALS; i++) {
+        uint64_t figure = i < count ? reader_u64(&in) : 0; /* An earlier version sends fewer. */
         if (i < VITALS) out->figures[i] = figure;
     }
     out->lag_count = reader_u8(&in);

@@ -33,7 +33,9 @@ def test_max_feature_level_keeps_the_way_back_until_it_is_raised(env, release):
     assert [level_of(node) for node in nodes] == [release.level] * 3
     replace(nodes[:1], release.binary)
     assert "earlier version" in raise_level(env, nodes[1]).stderr
-    replace(nodes[1:], release.binary)
+    replace(nodes[2:], release.binary)
+    nodes[1].wait_for(lambda found: "level_held" not in found, "the report of the earlier version")
+    replace(nodes[1:2], release.binary)
     replace(nodes, env.binary)
 
     done = raise_level(env, nodes.others(nodes.leader())[0])
