@@ -62,13 +62,13 @@ gannet_room(room_broker broker LINK room_cluster room_store room_state lib::cryp
 include(broker/monitor/page.cmake OPTIONAL)
 gannet_room(room_cmd cmd EXCEPT "main\\.c" LINK room_broker lib::yaml)
 
-# Every build checks the commit. Only cmd/version.c is compiled again when it has changed.
+# Every build checks the commit. Only cmd/common/version.c is compiled again when it has changed.
 set(commit_header ${CMAKE_BINARY_DIR}/generated/commit.h)
 add_custom_target(commit BYPRODUCTS ${commit_header}
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DHEADER=${commit_header}
     -P ${CMAKE_SOURCE_DIR}/deploy/cmake/commit.cmake)
 add_dependencies(room_cmd commit)
-set_source_files_properties(cmd/version.c PROPERTIES INCLUDE_DIRECTORIES ${CMAKE_BINARY_DIR})
+set_source_files_properties(cmd/common/version.c PROPERTIES INCLUDE_DIRECTORIES ${CMAKE_BINARY_DIR})
 
 add_executable(gannet cmd/main.c)
 target_link_libraries(gannet room_cmd)

@@ -1,12 +1,12 @@
 /* broker.c - wires listener, router, engine, peers' interest and monitoring; lame duck. */
 #include "broker/broker.h"
 
+#include "broker/account/subject.h"
 #include "broker/auth/resolver/resolver.h"
 #include "broker/broker_impl.h"
 #include "broker/client/conn.h"
 #include "broker/client/ws.h"
 #include "broker/core/imports.h"
-#include "broker/core/subject.h"
 #include "broker/core/trace.h"
 #include "broker/cut_off.h"
 #include "broker/front/front.h"

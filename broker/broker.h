@@ -2,8 +2,8 @@
  * Wired by cmd/node/node.c. Thread: loop. */
 #pragma once
 
-#include "broker/auth/account.h"
-#include "broker/broker_options.h"
+#include "broker/account/account.h"
+#include "broker/core/broker_options.h"
 #include "broker/core/router.h"
 #include "cluster/cluster.h"
 #include "raft/group.h"

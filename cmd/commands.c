@@ -4,15 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/common/systemd.h"
+#include "cmd/common/version.h"
 #include "cmd/flags.h"
 #include "cmd/ocis/ocis.h"
 #include "cmd/program.h"
 #include "cmd/settings.h"
-#include "cmd/systemd.h"
 #include "cmd/tool/plain_output.h"
 #include "cmd/tool/tool_signal.h"
 #include "cmd/tool/tools.h"
-#include "cmd/version.h"
 #include "store/base/levels.h"
 #include "store/base/text.h"
 

@@ -5,7 +5,7 @@
 #include <sys/resource.h>
 
 #include "cmd/commands.h"
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 
 /* For jemalloc, which release builds are linked with: over months of small messages that come and
  * go its memory doesn't break up as glibc's does, and what is free for ten seconds goes back.

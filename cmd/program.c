@@ -16,6 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/common/systemd.h"
+#include "cmd/common/version.h"
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
 #include "cmd/config_watch.h"
@@ -26,8 +28,6 @@
 #include "cmd/run_files.h"
 #include "cmd/settings.h"
 #include "cmd/signals.h"
-#include "cmd/systemd.h"
-#include "cmd/version.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/kv/rocks_room.h"

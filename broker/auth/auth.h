@@ -6,10 +6,10 @@
  * configured kind allows. Thread: loop. Source: protocol reference, section 3.1. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
+#include "broker/account/permissions.h"
 #include "broker/auth/claims.h"
 #include "broker/auth/password_queue.h"
-#include "broker/auth/permissions.h"
 #include "broker/auth/throttle.h"
 #include "store/base/env.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/auth/auth.h"
-#include "broker/broker_options.h"
+#include "broker/core/broker_options.h"
 
 struct auth {
     struct env *env;

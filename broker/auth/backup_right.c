@@ -1,7 +1,7 @@
 /* backup_right.c - see backup_right.h. */
 #include "broker/auth/backup_right.h"
 
-#include "broker/broker_options.h"
+#include "broker/core/broker_options.h"
 #include "store/base/subject_match.h"
 
 static const char *const subjects[] = {

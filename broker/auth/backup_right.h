@@ -5,8 +5,8 @@
  * which every path of a message already obeys. */
 #pragma once
 
+#include "broker/account/permissions.h"
 #include "broker/auth/auth.h"
-#include "broker/auth/permissions.h"
 
 /* The tools receive a backup's files under this prefix. */
 #define BACKUP_RIGHT_INBOX "_INBOX.BACKUP."

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
+#include "broker/account/subject.h"
 #include "broker/auth/claims_parts.h"
-#include "broker/core/subject.h"
 #include "store/base/subject_match.h"
 
 /* ---- signing keys ---- */

@@ -4,9 +4,9 @@
  * Source: NATS JWT, version 2. Thread: any. */
 #pragma once
 
-#include "broker/auth/exports.h"
+#include "broker/account/exports.h"
+#include "broker/account/permissions.h"
 #include "broker/auth/jwt.h"
-#include "broker/auth/permissions.h"
 #include "cluster/net/network.h"
 
 #define CLAIMS_SOURCES_MAX 64 /* networks that one user may come from */

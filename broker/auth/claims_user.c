@@ -4,7 +4,7 @@
 
 #include "broker/auth/claims.h"
 #include "broker/auth/claims_parts.h"
-#include "broker/js/codec/zone.h"
+#include "store/base/codec/zone.h"
 
 #define DAY_S 86400
 

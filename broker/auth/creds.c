@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/auth/nkey.h"
+#include "broker/account/nkey.h"
 #include "store/base/base64.h"
 #include "store/base/file.h"
 #include "store/base/units.h"

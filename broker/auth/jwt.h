@@ -7,8 +7,8 @@
 
 #include <stdint.h>
 
+#include "broker/account/nkey.h"
 #include "broker/auth/claims_table.h"
-#include "broker/auth/nkey.h"
 #include "store/base/arena.h"
 #include "store/base/units.h"
 

@@ -7,8 +7,8 @@
 
 #include <string.h>
 
+#include "broker/account/permissions.h"
 #include "broker/auth/password_queue.h"
-#include "broker/auth/permissions.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/tls_names.h"
 #include "store/base/levels.h"

@@ -6,10 +6,10 @@
  *   any -> ENDING (the last words are on their way) -> CLOSED (the socket is closing) */
 #pragma once
 
+#include "broker/account/reply_grants.h"
 #include "broker/client/listener.h"
 #include "broker/client/outq.h"
 #include "broker/client/parser.h"
-#include "broker/client/reply_grants.h"
 
 #define CONN_SHOWN_BYTES 1024 /* of a subject in an error */
 #define CONN_ERROR_BYTES (2 * CONN_SHOWN_BYTES + 128)

@@ -1,9 +1,9 @@
 /* What each operation of the protocol does. */
 #include <stdio.h>
 
+#include "broker/account/subject.h"
 #include "broker/client/conn.h"
 #include "broker/core/mappings.h"
-#include "broker/core/subject.h"
 #include "broker/core/trace.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"

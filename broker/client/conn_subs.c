@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/account/subject.h"
 #include "broker/auth/backup_right.h"
 #include "broker/auth/callout/callout.h"
 #include "broker/client/conn.h"
 #include "broker/core/refusals.h"
-#include "broker/core/subject.h"
 #include "broker/core/trace.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"

@@ -8,10 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/account/subject.h"
 #include "broker/core/latency.h"
 #include "broker/core/mappings.h"
 #include "broker/core/request_info.h"
-#include "broker/core/subject.h"
 #include "broker/core/trace.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"

@@ -10,7 +10,7 @@
  * node, comes back here and goes on to the requester's inbox. Bounded: such reply subjects expire,
  * and an account's oldest goes when it has too many. `$JS.ACK.` passes as it is: a consumer's
  * message is acknowledged long after the request was answered.
- * Thread: loop. Source: NATS accounts; broker/auth/exports.h. */
+ * Thread: loop. Source: NATS accounts; broker/account/exports.h. */
 #pragma once
 
 #include "broker/core/router.h"

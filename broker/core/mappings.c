@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "store/base/err.h"
 #include "store/state/config/transform.h"
 

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-#include "broker/auth/exports.h"
+#include "broker/account/exports.h"
 
 struct mappings;
 

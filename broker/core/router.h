@@ -4,7 +4,7 @@
  * Peers' interest (per subject, queue, count) is here too, so one look-up finds all. Thread: loop. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 #include "store/base/list.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"

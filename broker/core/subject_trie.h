@@ -6,8 +6,8 @@
  * Thread: loop. */
 #pragma once
 
+#include "broker/account/subject.h"
 #include "broker/core/router.h"
-#include "broker/core/subject.h"
 #include "store/base/map.h"
 
 struct trie_peer {

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/env.h"
-#include "store/state/config/header.h"
 
 #define TRACE_HEADERS_MAX 64       /* lines of the message that are shown */
 #define TRACE_EVENT_BYTES KIB(512) /* later events are left out: it must fit a message */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "store/base/map.h"
 
 #define LISTS 256

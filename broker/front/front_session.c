@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/core/trace.h"
 #include "broker/front/front_codes.h"
 #include "store/base/logger.h"

@@ -7,7 +7,7 @@
  * leader alone decides deliveries of replicated consumers (design 6). Thread: loop. */
 #pragma once
 
-#include "broker/js/common/engine_options.h"
+#include "broker/core/engine_options.h"
 
 struct engine;
 

@@ -1,7 +1,7 @@
 /* subsz.c - /subsz: figures of the subject index, and one page of the clients' subscriptions. */
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/monitor/common/conn_walk.h"
 #include "broker/monitor/monitor.h"
 

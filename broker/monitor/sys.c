@@ -7,8 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "broker/account/subject.h"
 #include "broker/client/conn.h"
-#include "broker/core/subject.h"
 #include "broker/monitor/sys_reply.h"
 
 #define SYS_STATSZ_NS (10 * NS_PER_S)

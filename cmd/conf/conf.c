@@ -6,8 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "broker/account/permissions.h"
 #include "broker/auth/claims.h"
-#include "broker/auth/permissions.h"
 #include "cmd/conf/conf_cluster.h"
 #include "cmd/conf/conf_leaf.h"
 #include "cmd/conf/conf_links.h"

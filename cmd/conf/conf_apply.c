@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "broker/auth/claims.h"
+#include "cmd/common/version.h"
 #include "cmd/conf/conf_keys.h"
 #include "cmd/conf/conf_leaf.h"
 #include "cmd/conf/conf_links.h"
 #include "cmd/conf/conf_logins.h"
 #include "cmd/conf/conf_operator.h"
 #include "cmd/conf/ram.h"
-#include "cmd/version.h"
 #include "store/base/json_out.h"
 #include "store/base/limits.h"
 #include "store/base/units.h"

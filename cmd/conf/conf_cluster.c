@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 
 static bool has_space(const char *text)
 {

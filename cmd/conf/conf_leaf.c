@@ -4,8 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "broker/auth/nkey.h"
-#include "broker/auth/permissions.h"
+#include "broker/account/nkey.h"
+#include "broker/account/permissions.h"
 #include "cmd/conf/conf_apply.h"
 #include "cmd/conf/conf_operator.h"
 #include "cmd/conf/conf_parse.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "cmd/conf/conf_mappings.h"
 
 static bool response_parse(const char *name, enum response_kind *out)

@@ -1,7 +1,7 @@
 /* conf_links.h - exports and imports between the accounts of a configuration. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 #include "cmd/conf/conf_value.h"
 
 /* Gives each account its links; those it had are forgotten. The conf must have passed

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/account/subject.h"
 #include "broker/core/mappings.h"
-#include "broker/core/subject.h"
 
 static void wrong(struct conf *c, const struct conf_node *n, const char *what)
 {

@@ -1,7 +1,7 @@
 /* conf_mappings.h - subject mappings of the file and of accounts' JWTs. */
 #pragma once
 
-#include "broker/auth/exports.h"
+#include "broker/account/exports.h"
 #include "cmd/conf/conf_value.h"
 
 /* { from: to } or { from: [ { destination, weight, cluster } ] }; n NULL: none. Memory from the

@@ -7,8 +7,8 @@
 
 #include "broker/auth/claims.h"
 #include "broker/auth/resolver/account_claims.h"
+#include "cmd/common/version.h"
 #include "cmd/conf/conf_resolver.h"
-#include "cmd/version.h"
 #include "store/base/file.h"
 
 bool conf_operator_mode(const struct conf *c)

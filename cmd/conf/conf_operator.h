@@ -2,7 +2,7 @@
  * signed by operators whom the file names. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 #include "cmd/conf/conf_value.h"
 
 bool conf_operator_mode(const struct conf *c);

@@ -2,7 +2,7 @@
  * what may be either a switch or a map. The parsers of conf_keys' CUSTOM rows. */
 #pragma once
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "cmd/conf/conf_value.h"
 
 void conf_parse_permissions(struct conf *c, const struct conf_node *n, void *to); /* permissions* */

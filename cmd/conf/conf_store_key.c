@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 
 static void finish_key(struct conf *c, const char *name, const char *file, const char **key)
 {

@@ -7,11 +7,11 @@
 
 #include "cluster/net/address.h"
 #include "cluster/net/tls_cert.h"
+#include "cmd/common/dial.h"
+#include "cmd/common/version.h"
 #include "cmd/conf/conf_show.h"
 #include "cmd/conf/conf_value.h"
 #include "cmd/ocis/ocis_front.h"
-#include "cmd/tool/dial.h"
-#include "cmd/version.h"
 #include "store/base/err.h"
 
 #define ADMIN "admin"

@@ -3,7 +3,7 @@
  * Every call that fails has printed the reason. */
 #pragma once
 
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 #include "cmd/tool/backup_folder.h"
 #include "cmd/tool/progress.h"
 #include "store/state/state.h"

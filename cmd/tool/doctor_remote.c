@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/tool/dial.h"
+#include "cmd/common/dial.h"
 #include "cmd/tool/tool_client.h"
 
 #define BAD_ADDRESS (-2)

@@ -12,7 +12,7 @@
 #include <xxhash.h>
 
 #include "broker/monitor/status/survey.h"
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 #include "raft/libraft/members.h"
 #include "raft/log/log.h"
 #include "store/base/err.h"

@@ -14,7 +14,7 @@
 
 #include "broker/auth/creds.h"
 #include "cluster/net/tls_blocking.h"
-#include "cmd/tool/dial.h"
+#include "cmd/common/dial.h"
 #include "cmd/tool/progress.h"
 #include "store/base/err.h"
 #include "store/base/json_out.h"

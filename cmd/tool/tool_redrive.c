@@ -10,10 +10,10 @@
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/import/import_info.h"
 #include "cmd/tool/tools.h"
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/config/fields.h"
-#include "store/state/config/header.h"
 #include "store/state/config/js_errors.h"
 
 static const char usage[] =

@@ -24,7 +24,7 @@
 
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/tools.h"
 #include "raft/libraft/members.h"

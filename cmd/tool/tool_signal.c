@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/systemd.h"
+#include "cmd/common/systemd.h"
 #include "store/base/err.h"
 #include "store/base/file.h"
 

@@ -62,7 +62,7 @@ def test_the_readme_lists_every_page_of_the_manual():
 
 
 def test_the_readme_names_this_version():
-    version = re.search(r'VERSION_GANNET "(.*)"', (ROOT / "cmd/version.h").read_text())[1]
+    version = re.search(r'VERSION_GANNET "(.*)"', (ROOT / "cmd/common/version.h").read_text())[1]
     assert f"This is version {version}." in (ROOT / "README.md").read_text()
 
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/auth/nkey.h"
+#include "broker/account/nkey.h"
 #include "store/base/base64.h"
 #include "store/base/check.h"
 

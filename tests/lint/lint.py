@@ -24,7 +24,7 @@ FOREIGN = {
     # header: where it may be included
     r"raft\.h": r"raft/(?!log/).+\.[ch]$",
     r"rocksdb/.*": r"store/kv/(kv_rocks\.c|rocks_cipher\.h)$",
-    r"openssl/.*": r"(cluster/net/|broker/auth/(issuers/)?|store/base/cipher/)[^/]+\.[ch]$",
+    r"openssl/.*": r"(cluster/net/|broker/account/|broker/auth/(issuers/)?|store/base/cipher/)[^/]+\.[ch]$",
     r"uv\.h": r"(store/base/env_uv|cluster/net/(sock|lookup)_uv|cmd/signals)\.c$",
     r"assert\.h": r"store/base/limits\.h$",
 }

@@ -21,7 +21,7 @@ from shell import ROOT, attempt, run, tool
 pytestmark = pytest.mark.time_limit(3600)
 
 WORKFLOWS = sorted((ROOT / ".github/workflows").glob("*.yml"))
-VERSION = re.search(r'VERSION_GANNET "(.*)"', (ROOT / "cmd/version.h").read_text())[1]
+VERSION = re.search(r'VERSION_GANNET "(.*)"', (ROOT / "cmd/common/version.h").read_text())[1]
 CPUS = {"amd64": "x86_64", "arm64": "aarch64"}
 BCRYPT = r"print crypt(q(secret), q($2b$05$) . q(.) x 22)"
 GIT = ["git", "-c", "user.name=test", "-c", "user.email=test@invalid", "-c", "commit.gpgsign=false"]
@@ -45,7 +45,7 @@ def test_the_workflows_run_only_scripts_of_the_project():
 def tagged(tmp_path):
     """A repository with the release's scripts and the right tag. Its deploy/pack only writes a file."""
     scripts = [f"deploy/{name}" for name in ("release", "publish", "packages", "cross")]
-    run("cp", "--parents", *scripts, "cmd/version.h", "deploy/helm/gannet/Chart.yaml", tmp_path, cwd=ROOT)
+    run("cp", "--parents", *scripts, "cmd/common/version.h", "deploy/helm/gannet/Chart.yaml", tmp_path, cwd=ROOT)
     (tmp_path / "deploy/pack").write_text('#!/bin/sh\nmkdir -p build/dist && echo >"build/dist/gannet-$GANNET_ARCH"\n')
     (tmp_path / "deploy/pack").chmod(0o755)
     for words in (["init"], ["add", "."], ["commit", "-m", "first"], ["tag", "-m", "release", f"v{VERSION}"]):
@@ -63,7 +63,7 @@ def test_the_right_tag_is_built_but_not_published_without_its_image(tagged):
 @pytest.mark.parametrize(
     ("change", "arguments", "reason"),
     [
-        ("git tag v9.9.9", ["--tag", "v9.9.9"], f"cmd/version.h has {VERSION}"),
+        ("git tag v9.9.9", ["--tag", "v9.9.9"], f"cmd/common/version.h has {VERSION}"),
         ("sed -i 's/^appVersion.*/appVersion: 1/' deploy/helm/gannet/Chart.yaml", [], "Chart.yaml must be"),
         (f"{shlex.join(GIT)} commit --allow-empty -m second", [], "does not name the commit"),
         ("touch cmd/new.c", [], "has changes or new files"),

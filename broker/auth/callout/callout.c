@@ -12,11 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/account/subject.h"
 #include "broker/auth/auth_impl.h"
 #include "broker/auth/auth_wait.h"
 #include "broker/auth/callout/callout_message.h"
 #include "broker/core/router.h"
-#include "broker/core/subject.h"
 
 #define RESEND_NS (100 * NS_PER_MS)
 #define SUBJECT_BYTES 128

@@ -4,7 +4,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/auth/issuers/jws.h"
-#include "broker/auth/login_options.h"
+#include "broker/core/login_options.h"
 
 /* So long a withdrawn key may still be accepted. */
 #define ISSUER_KEYS_REFRESH_NS (900 * NS_PER_S)

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "broker/auth/issuers/jws.h"
-#include "broker/auth/login_options.h"
+#include "broker/core/login_options.h"
 #include "store/base/arena.h"
 
 #define KEY_SOURCE_SECONDS 3 /* For the head of one answer, and again for its body. */

@@ -1,6 +1,6 @@
 #include "broker/auth/resolver/account_claims.h"
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 
 void account_claims_limit(struct account *to, const struct claims_account *from)
 {

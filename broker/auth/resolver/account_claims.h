@@ -2,7 +2,7 @@
  * Thread: loop. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 #include "broker/auth/claims.h"
 
 void account_claims_limit(struct account *to, const struct claims_account *from);

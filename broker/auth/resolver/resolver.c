@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/account/subject.h"
 #include "broker/auth/auth_codes.h"
 #include "broker/auth/auth_wait.h"
 #include "broker/auth/resolver/account_claims.h"
 #include "broker/auth/resolver/resolver_impl.h"
 #include "broker/auth/resolver/trust.h"
 #include "broker/core/mappings.h"
-#include "broker/core/subject.h"
 #include "store/base/levels.h"
 #include "store/base/logger.h"
 #include "store/base/scheduler.h"

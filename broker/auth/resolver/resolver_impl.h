@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/auth/resolver/resolver.h"
-#include "broker/broker_options.h"
+#include "broker/core/broker_options.h"
 #include "broker/core/router.h"
 #include "raft/group.h"
 

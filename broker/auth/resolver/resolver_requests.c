@@ -5,9 +5,9 @@
  * log polls with look-ups meanwhile. Questions are answered after a linearizable read. */
 #include <stdlib.h>
 
+#include "broker/account/subject.h"
 #include "broker/auth/resolver/resolver_impl.h"
 #include "broker/auth/resolver/trust.h"
-#include "broker/core/subject.h"
 #include "store/base/json_in.h"
 #include "store/base/levels.h"
 #include "store/state/stream/account_jwt.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/auth/claims.h"
-#include "broker/auth/login_options.h"
+#include "broker/core/login_options.h"
 
 /* Returns whether a trusted operator key signed the JWT. *strict: that operator demands signing
  * keys. */

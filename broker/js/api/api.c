@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/client/conn.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/advisory.h"

@@ -2,7 +2,7 @@
  * (sections 5, 8). */
 #include <string.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_limits.h"
 #include "broker/js/api/api_prepare.h"

@@ -1,5 +1,5 @@
 /* api_message.c - STREAM.MSG.GET, STREAM.MSG.DELETE and STREAM.MSG.REDRIVE. */
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_prepare.h"
 #include "broker/js/api/message_find.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_prepare.h"
 #include "broker/js/api/message_find.h"

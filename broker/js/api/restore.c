@@ -17,7 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/codec/restore_input.h"

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/snapshot_copies.h"

@@ -1,6 +1,6 @@
 #include "broker/js/codec/ack_subject.h"
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "store/base/check.h"
 
 #define ACK_TOKENS_MAX 11 /* of the long form; later versions may add more */

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "broker/js/codec/archive_consumer.h"
 #include "broker/js/codec/json_members.h"
 #include "store/base/err.h"

@@ -3,7 +3,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "broker/js/codec/zone.h"
+#include "store/base/codec/zone.h"
 #include "store/base/duration.h"
 #include "store/base/json_in.h"
 #include "store/base/units.h"

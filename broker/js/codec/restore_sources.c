@@ -1,7 +1,7 @@
 #include "broker/js/codec/restore_sources.h"
 
+#include "store/base/codec/header.h"
 #include "store/base/text.h"
-#include "store/state/config/header.h"
 #include "store/state/stream/backup.h"
 
 /* NULL: no source, or it isn't clear which. Twins differ by their filter. */

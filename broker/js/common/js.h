@@ -6,10 +6,10 @@
  * with stream or consumer NULL. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
+#include "broker/core/engine_options.h"
 #include "broker/core/router.h"
 #include "broker/core/trace.h"
-#include "broker/js/common/engine_options.h"
 #include "broker/js/common/front_request.h"
 #include "store/base/arena.h"
 #include "store/base/cipher/name_hash.h"
@@ -32,7 +32,7 @@
 #define JS_NODES_MAX 16 /* nodes with interest that a push consumer looks at */
 /* Space for an ack or flow-control subject: a domain, a stream and a consumer name, and numbers. */
 #define JS_REPLY_BYTES (3 * LIMIT_NAME_BYTES + 160)
-#define JS_API_LEVEL 4  /* 2.14, as cmd/version.h says */
+#define JS_API_LEVEL 4  /* 2.14, as cmd/common/version.h says */
 
 /* Batches that wait for their commit. */
 struct js_atomics {

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/account/subject.h"
 #include "broker/core/imports.h"
-#include "broker/core/subject.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"

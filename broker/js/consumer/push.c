@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"

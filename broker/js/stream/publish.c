@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "broker/auth/callout/callout.h"
-#include "broker/js/stream/publish.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
@@ -18,12 +17,13 @@
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/pressure.h"
+#include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_survey.h"
 #include "broker/js/stream/rollup_wait.h"
 #include "broker/js/stream/schedule.h"
+#include "store/base/codec/header.h"
 #include "store/base/json_out.h"
 #include "store/state/config/counter.h"
-#include "store/state/config/header.h"
 #include "store/state/stream/dead_letters.h"
 
 #define PUBLISH_REPLY_BYTES 128 /* longer replies are rare: those objects aren't pooled */

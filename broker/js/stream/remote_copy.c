@@ -17,7 +17,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/js/codec/ack_subject.h"
 #include "broker/js/codec/remote_consumer.h"
 #include "broker/js/common/disk_room.h"

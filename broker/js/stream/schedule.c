@@ -8,13 +8,13 @@
 #include <stdlib.h>
 
 #include "broker/js/stream/schedule.h"
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "broker/js/codec/cron.h"
-#include "broker/js/codec/zone.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"
+#include "store/base/codec/header.h"
+#include "store/base/codec/zone.h"
 #include "store/base/err.h"
-#include "store/state/config/header.h"
 
 #define SCHEDULE_ITEMS 256         /* of one command */
 #define SCHEDULE_RETRY_NS NS_PER_S /* when one came to nothing */

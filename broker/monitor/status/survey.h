@@ -2,7 +2,7 @@
  * figures and checks each of them. Thread: loop. */
 #pragma once
 
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 #include "broker/monitor/common/asset_walk.h"
 #include "broker/monitor/status/checks.h"
 

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "broker/js/codec/ack_subject.h"
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
-#include "store/state/config/header.h"
 #include "store/state/stream/backup.h"
 
 #define READER_SID_FIRST 100 /* Each reader has its own, so that late deliveries are ignored. */

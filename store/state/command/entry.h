@@ -7,12 +7,12 @@
  * bounded; what can't be decoded stops the node: it was committed, so every voter sees the same. */
 #pragma once
 
+#include "store/base/codec/wire.h"
 #include "store/base/entry_header.h"
 #include "store/base/levels.h"
 #include "store/base/reader.h"
 #include "store/base/units.h"
 #include "store/base/writer.h"
-#include "store/state/command/wire.h"
 
 enum command_type {
     COMMAND_PUBLISH = 1,

@@ -5,12 +5,12 @@
 
 #include <string.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/duration.h"
 #include "store/base/err.h"
 #include "store/state/common/apply_result.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
-#include "store/state/config/header.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"

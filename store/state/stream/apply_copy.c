@@ -14,12 +14,12 @@
 #include <string.h>
 #include <strings.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/limits.h"
 #include "store/state/common/apply_result.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
 #include "store/state/config/fields.h"
-#include "store/state/config/header.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/stream/apply_counter.h"

@@ -9,9 +9,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "store/base/codec/header.h"
 #include "store/state/common/apply_result.h"
 #include "store/state/config/counter.h"
-#include "store/state/config/header.h"
 
 #define COUNTER_SOURCES "Nats-Counter-Sources:"
 #define COUNTER_INCR "Nats-Incr:"

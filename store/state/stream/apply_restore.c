@@ -10,12 +10,12 @@
 #include <inttypes.h>
 
 #include "store/base/bug.h"
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/state/common/apply_result.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
-#include "store/state/config/header.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/json_out.h"
 #include "store/base/limits.h"
@@ -17,10 +18,9 @@
 #include "store/state/common/apply_result.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/config/fields.h"
-#include "store/state/config/header.h"
 #include "store/state/stream/apply_publish.h"
-#include "store/state/stream/dead_letters.h"
 #include "store/state/stream/apply_remove.h"
+#include "store/state/stream/dead_letters.h"
 
 void apply_schedule_add(struct stream *s, stream_seq seq, int64_t due_ns)
 {

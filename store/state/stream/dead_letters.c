@@ -1,9 +1,9 @@
 #include "store/state/stream/dead_letters.h"
 
+#include "store/base/codec/header.h"
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
 #include "store/state/common/apply_result.h"
-#include "store/state/config/header.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"
 #include "store/state/stream/retention.h"

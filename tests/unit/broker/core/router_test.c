@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
+#include "broker/account/subject.h"
 #include "broker/core/router.h"
-#include "broker/core/subject.h"
 #include "store/base/env.h"
 
 /* An environment with a clock that stands still and a deferred list that the test runs. */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_keys.h"
 #include "cmd/conf/conf_value.h"

@@ -13,11 +13,11 @@
 
 #include <cmocka.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/state/command/level.h"
 #include "store/state/common/row_access.h"
 #include "store/state/common/state_lookup.h"
-#include "store/state/config/header.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "broker/js/codec/cron.h"
-#include "broker/js/codec/zone.h"
+#include "store/base/codec/zone.h"
 #include "store/base/json_in.h"
 #include "store/base/units.h"
 

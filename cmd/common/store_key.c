@@ -1,5 +1,5 @@
 /* store_key.c - see store_key.h. */
-#include "cmd/store_key.h"
+#include "cmd/common/store_key.h"
 
 #include <errno.h>
 #include <stdio.h>

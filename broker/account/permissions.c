@@ -1,8 +1,8 @@
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 
 #include <stdlib.h>
 
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 #include "store/base/check.h"
 
 struct permissions *permissions_new(void)

@@ -1,4 +1,4 @@
-#include "broker/auth/account.h"
+#include "broker/account/account.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "broker/auth/nkey.h"
+#include "broker/account/nkey.h"
 
 #include <openssl/evp.h>
 #include <string.h>

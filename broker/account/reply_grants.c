@@ -1,4 +1,4 @@
-#include "broker/client/reply_grants.h"
+#include "broker/account/reply_grants.h"
 
 #include <stdlib.h>
 

@@ -4,8 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "broker/auth/exports.h"
-#include "broker/auth/rate_limit.h"
+#include "broker/account/exports.h"
+#include "broker/account/rate_limit.h"
 #include "store/base/list.h"
 #include "store/base/map.h"
 #include "store/base/slice.h"

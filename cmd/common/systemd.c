@@ -1,5 +1,5 @@
 /* systemd.c - see systemd.h. A notification is one datagram of NAME=VALUE lines (sd_notify(3)). */
-#include "cmd/systemd.h"
+#include "cmd/common/systemd.h"
 
 #include <limits.h>
 #include <stdio.h>

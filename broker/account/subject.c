@@ -1,4 +1,4 @@
-#include "broker/core/subject.h"
+#include "broker/account/subject.h"
 
 bool subject_valid_word(struct text word)
 {

@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
+#include "store/base/codec/header.h"
 #include "store/base/units.h"
-#include "store/state/config/header.h"
 
 #define ALL TEXT("NATS/1.0\r\nA:\t b \t\r\nC: d\r\n\r\nE: f\r\n\r\n")
 

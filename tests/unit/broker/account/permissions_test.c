@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "store/base/check.h"
 
 /* Lists as words; "q:" before a queue of an entry. */

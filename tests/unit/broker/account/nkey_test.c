@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "broker/auth/nkey.h"
+#include "broker/account/nkey.h"
 #include "store/base/base64.h"
 
 static struct text hex(const char *digits, uint8_t *room)

@@ -1,4 +1,4 @@
-#include "broker/js/codec/zone.h"
+#include "store/base/codec/zone.h"
 
 #include <stdio.h>
 #include <stdlib.h>

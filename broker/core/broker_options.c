@@ -1,7 +1,7 @@
 /* broker_options.c - what options leave open, as nats-server would have it. */
-#include "broker/broker_options.h"
+#include "broker/core/broker_options.h"
 
-#include "broker/auth/nkey.h"
+#include "broker/account/nkey.h"
 #include "broker/js/common/js.h"
 #include "store/base/limits.h"
 

@@ -6,10 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "broker/auth/login_options.h"
-#include "broker/auth/rate_limit.h"
-#include "broker/js/common/engine_options.h"
-#include "broker/leaf/leaf_options.h"
+#include "broker/account/rate_limit.h"
+#include "broker/core/engine_options.h"
+#include "broker/core/leaf_options.h"
+#include "broker/core/login_options.h"
 #include "store/state/command/entry.h"
 
 struct account;

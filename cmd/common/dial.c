@@ -1,4 +1,4 @@
-#include "cmd/tool/dial.h"
+#include "cmd/common/dial.h"
 
 #include <errno.h>
 #include <netdb.h>

@@ -1,5 +1,5 @@
 /* version.c - see version.h. This is the only file that is compiled again for each commit. */
-#include "cmd/version.h"
+#include "cmd/common/version.h"
 
 #include "generated/commit.h"
 

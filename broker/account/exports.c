@@ -1,11 +1,11 @@
-#include "broker/auth/exports.h"
+#include "broker/account/exports.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "broker/auth/account.h"
-#include "broker/core/subject.h"
+#include "broker/account/account.h"
+#include "broker/account/subject.h"
 #include "store/base/err.h"
 #include "store/state/config/transform.h"
 

@@ -1,4 +1,4 @@
-#include "store/state/config/header.h"
+#include "store/base/codec/header.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "store/base/check.h"
 
 #define CASES 1000000

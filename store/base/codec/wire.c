@@ -1,4 +1,4 @@
-#include "store/state/command/wire.h"
+#include "store/base/codec/wire.h"
 
 static bool is_text(const struct wire_field *f)
 {

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "broker/auth/permissions.h"
+#include "broker/account/permissions.h"
 #include "store/base/units.h"
 
 #define REPLY_GRANTS_BYTES MIB(8) /* 70,000 requests that one client has not answered yet */
