@@ -81,7 +81,9 @@ enum {
     LEVEL_ACCOUNT_JWT = 5,      /* The account JWTs of the `full` resolver are in the log. */
     LEVEL_LEASES = 5,           /* Read leases, and the file that notes them (raft/peers/lease.h). */
 
+    /* Version 0.4.0 */
+
     LEVEL_OLDEST_RELEASE = 3,
-    LEVEL_NEWEST = 5
+    LEVEL_NEWEST = 6
 };
 /* clang-format on */

@@ -15,7 +15,7 @@
 
 /* The members and words that the latest release decodes, by struct. Extend this list only when a
  * release is made, and raise RELEASED_LEVEL with it. */
-#define RELEASED_LEVEL 4
+#define RELEASED_LEVEL 5
 static const char *const released[][2] = {
     {"stream_transform", " src dest "},
     {"stream_republish", " src dest headers_only "},
@@ -43,7 +43,7 @@ static const char *const released[][2] = {
      " idle_heartbeat inactive_threshold num_replicas mem_storage direct metadata"
      " pause_until priority_groups priority_policy priority_policy=none"
      " priority_policy=overflow priority_policy=pinned_client priority_policy=prioritized"
-     " priority_timeout "},
+     " priority_timeout sourcing "},
 };
 
 static bool is_released(const struct json_in_table *t, const char *name, const char *word)
