@@ -12,6 +12,7 @@ from unittest import mock
 
 import pytest
 
+import exits
 import network
 import pods
 import releases
@@ -105,6 +106,11 @@ def pytest_runtest_makereport(item, call):
     report = (yield).get_result()
     if missing and os.environ.get("CI"):
         report.outcome, report.longrepr = "failed", f"CI must run this test, but {missing}"
+    if complaints := exits.unexpected():
+        if report.passed:
+            report.outcome, report.longrepr = "failed", "\n".join(complaints)
+        else:
+            report.sections.append(("unexpected exits", "\n".join(complaints)))
     if report.failed:
         item.stash[FAILED] = True
         if "env" in item.funcargs:

@@ -107,7 +107,10 @@ class StatefulSet:
         """Restarts pods that have exited, for so long. It backs off as the kubelet does, but from 0.5 to 30 s."""
         end, pause = time.monotonic() + seconds, 0.5
         while True:
-            self.pods.others(*self.pods.running()).start(wait=False)
+            for pod in self.pods.others(*self.pods.running()):
+                if pod.process is not None:
+                    pod.process.wait()
+                pod.start(wait=False)
             if time.monotonic() >= end:
                 return
             time.sleep(min(pause, max(0.0, end - time.monotonic())))

@@ -15,6 +15,7 @@ import urllib.request
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import exits
 import natsraw
 
 READY_S = 70.0  # a node that lacks much lets clients in after a minute at most
@@ -146,9 +147,7 @@ class Node:
 
     def start(self, wait=True):
         assert not self.running(), "runs already"
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=self.environment())
+        self.process = exits.Process(self.name, self.command(), self.environment(), self.log_path)
         return self.wait_ready() if wait else self
 
     def probe(self):
@@ -163,7 +162,7 @@ class Node:
         end = time.monotonic() + timeout
         while time.monotonic() < end:
             if not self.running():
-                raise RuntimeError(f"{self.name} ended with {self.process.returncode}:\n{self.log()[-2000:]}")
+                raise RuntimeError(f"{self.name} ended with {self.process.wait()}:\n{self.log()[-2000:]}")
             try:
                 self.probe()
                 return self
@@ -190,14 +189,14 @@ class Node:
         if self.running():
             self.process.send_signal(signal.SIGCONT)
             self.process.kill()
-            self.process.wait()
+            self.process.reap()
 
     def stop(self, number=signal.SIGINT, timeout=20.0):
         """As an operator does; returns the exit status."""
         if self.running():
             self.process.send_signal(number)
         try:
-            return self.process.wait(timeout)
+            return self.process.reap(timeout)
         except subprocess.TimeoutExpired:
             self.kill()
             raise RuntimeError(f"{self.name} didn't end within {timeout} s:\n{self.log()[-2000:]}") from None

@@ -311,5 +311,5 @@ def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
             node.start(wait=False)
         eventually(lambda: b.client().js_pub("s.p", "another"), 20, "an ack")
     a.start(wait=False)
-    eventually(lambda: not a.running(), 20, "its end")
+    a.process.wait(20)
     assert "The leader lacks entry" in a.log()

@@ -26,6 +26,40 @@ def test_hangs():
     time.sleep(600)
 """
 
+EXITS = """
+import os
+import signal
+import servers
+
+def crash(node):
+    os.kill(node.process.pid, signal.SIGABRT)
+    servers.eventually(lambda: not node.running())
+
+def test_crash_at_the_end(env):
+    crash(env.server())
+
+def test_crash_before_a_restart(env):
+    node = env.server()
+    crash(node)
+    node.start()
+
+def test_exit_that_nobody_waits_for(env):
+    node = env.server("--no-such-flag", start=False).start(wait=False)
+    servers.eventually(lambda: not node.running())
+
+def test_expected_exits(env):
+    env.server().stop()
+    env.server().kill()
+    assert env.server("--no-such-flag", start=False).start(wait=False).process.wait(20) != 0
+"""
+
+
+def test_an_exit_that_a_test_does_not_expect_fails_it(env):
+    command = [sys.executable, "-m", "pytest", f"--server={env.binary}", env.file("exits_sample.py", EXITS)]
+    output = subprocess.run(command, capture_output=True, text=True).stdout
+    assert output.splitlines()[-1] == "1 passed, 3 failed, 0 skipped", output
+    assert "n1 exited unexpectedly with status -6" in output
+
 
 def closing_line(env, **variables):
     hidden = ("CI", "NATS_SERVER", "PYTEST_ADDOPTS")

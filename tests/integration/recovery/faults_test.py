@@ -41,6 +41,7 @@ def test_passing_errors_at_the_start_quarantine_nothing(stateful_set):
             pod.faults.fail(call, number, skip=skip)
             pod.start(wait=False)
             eventually(lambda: not pod.running() or "Server is ready" in pod.log()[-2000:], 30, "the end of the start")
+            assert pod.running() or pod.process.wait() > 0
             pod.kill()
             assert not pod.quarantined(), (call, number, skip)
             with open(pod.log_path, "a") as log:
