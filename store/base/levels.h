@@ -82,6 +82,11 @@ enum {
     LEVEL_LEASES = 5,           /* Read leases, and the file that notes them (raft/peers/lease.h). */
 
     /* Version 0.4.0 */
+    LEVEL_REDRIVE_CHECKS = 6,   /* A redrive refuses published letters and outdated values. */
+    LEVEL_RESTORE_DELETION = 6, /* A restore carries the deletion of an account's JWT over. */
+    LEVEL_RESTORE_CANCELLED = 6, /* A cancelled schedule stays cancelled in a restore. */
+    LEVEL_SOURCE_HISTORY = 6,   /* Mirrors and sources recognize their origin (source_history.h). */
+    LEVEL_SURVIVORS = 6,        /* Before a failover, surviving voters send their newer entries. */
 
     LEVEL_OLDEST_RELEASE = 3,
     LEVEL_NEWEST = 6
