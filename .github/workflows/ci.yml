@@ -34,6 +34,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache
+          key: ci-${{ github.sha }}
+          restore-keys: ci-
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4

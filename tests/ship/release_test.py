@@ -28,7 +28,7 @@ GIT = ["git", "-c", "user.name=test", "-c", "user.email=test@invalid", "-c", "co
 
 
 def test_actionlint_accepts_the_workflows():
-    assert [path.name for path in WORKFLOWS] == ["ci.yml", "release.yml"]
+    assert [path.name for path in WORKFLOWS] == ["ci.yml", "nightly.yml", "release.yml"]
     run(tool("actionlint"), *WORKFLOWS, cwd=ROOT)
 
 
@@ -37,7 +37,7 @@ def test_the_workflows_run_only_scripts_of_the_project():
     commands = [step["run"] for job in jobs for step in job.get("steps", []) if "run" in step]
     assert not [command for command in commands if re.search(r"[\n;|&]|\$\{\{", command)]
     scripts = {shlex.split(command)[0] for command in commands if not command.startswith("git config ")}
-    assert scripts == {".ci/run", "deploy/release", "deploy/publish"}
+    assert scripts == {".ci/run", "tests/run", "deploy/release", "deploy/publish"}
     assert all(os.access(ROOT / script, os.X_OK) for script in scripts)
 
 

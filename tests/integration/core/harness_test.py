@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 
+import changed
 import runner
 import servers
 
@@ -82,3 +83,17 @@ def test_two_processes_never_get_the_same_port():
     output = subprocess.check_output([sys.executable, "-c", script], cwd=runner.LIB)
     theirs = {int(port) for port in output.split()}
     assert len(ours) == len(theirs) == 400 and not ours & theirs
+
+
+def test_a_changed_file_selects_its_tests():
+    words = changed.arguments(["broker/client/parser.c"])
+    assert words[:3] == ["--integration", "--lint", "--unit"]
+    assert {"broker/client/parser.c", "tests/integration/core", "tests/unit/broker/client/parser_test.c"} <= set(words)
+    assert "tests/integration/leaf/leaf_routing_test.py" in changed.arguments(["tests/lib/leaves.py"])
+    assert changed.arguments(["broker/leaf/README.md"]) == ["--lint", "broker/leaf/README.md"]
+
+
+def test_the_table_of_changes_names_only_tests_that_exist():
+    for start in changed.AFFECTS:
+        named = [word for word in changed.tests_of(start) if not word.startswith("--")]
+        assert all((changed.ROOT / path).exists() for path in [start, *named]), start
