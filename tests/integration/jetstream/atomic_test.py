@@ -15,8 +15,8 @@ def put(client, subject, *place, data="x", **more):
     assert client.request(subject, data, headers=member(*place, **more)).data == b""
 
 
-def test_a_batch_is_seen_whole(env):
-    _, c = started(env)
+def test_a_batch_is_seen_whole(path):
+    c = path.client()
     make(c, allow_atomic=True)
     put(c, "s.1", "b1", 1)
     put(c, "s.2", "b1", 2)
@@ -28,8 +28,8 @@ def test_a_batch_is_seen_whole(env):
     assert state(c)["messages"] == 4
 
 
-def test_a_batch_is_refused_whole(env):
-    _, c = started(env)
+def test_a_batch_is_refused_whole(path):
+    c = path.client()
     make(c, allow_atomic=True)
     make(c, "N", ["n"])
     events = c.sub("$JS.EVENT.ADVISORY.STREAM.BATCH_ABANDONED.S")
@@ -83,8 +83,8 @@ def test_who_begins_many_batches_leaves_room_for_other_accounts(env):
     assert b.js_pub("s.1", "x", headers=member("b", 2, "1"))["count"] == 2
 
 
-def test_a_copy_knows_nothing_of_the_batch(env):
-    _, c = started(env)
+def test_a_copy_knows_nothing_of_the_batch(path):
+    c = path.client()
     make(c, allow_atomic=True)
     c.js_pub("s.1", "x", headers=member("b", 1, "1", **{"Nats-Expected-Last-Sequence": "0", "Own": "y"}))
     c.api("STREAM.CREATE.M", {"name": "M", "mirror": {"name": "S"}, "allow_direct": True})

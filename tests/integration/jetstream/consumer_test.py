@@ -1,4 +1,4 @@
-"""consumer_test - deliveries of one node: pull and push, acks, redelivery, limits."""
+"""consumer_test - deliveries on each path: pull and push, acks, redelivery, limits."""
 import json
 import signal
 import threading
@@ -10,12 +10,13 @@ import servers
 from js_helpers import consumer_body, fails, make, started, state
 
 
-def filled(env, count=10):
-    node, c = started(env)
+def filled(place, count=10):
+    """Returns a client of a path or a node, which has the stream S with so many messages."""
+    c = place.client()
     make(c)
     for i in range(1, count + 1):
         c.js_pub(f"s.{i % 2}", f"m{i}")
-    return node, c
+    return c
 
 
 def create(c, name, **config):
@@ -26,8 +27,8 @@ def info(c, name):
     return c.api(f"CONSUMER.INFO.S.{name}")
 
 
-def test_a_pull_consumer_hands_out_each_message_once(env):
-    _, c = filled(env)
+def test_a_pull_consumer_hands_out_each_message_once(path):
+    c = filled(path)
     made = create(c, "d")
     assert made["type"] == "io.nats.jetstream.api.v1.consumer_create_response"
     assert made["num_pending"] == 10 and made["config"]["ack_wait"] == 30000000000
@@ -46,8 +47,8 @@ def test_a_pull_consumer_hands_out_each_message_once(env):
     servers.eventually(lambda: info(c, "d")["ack_floor"]["stream_seq"] == 4, 5, "the ack floor")
 
 
-def test_an_empty_pull_is_answered(env):
-    _, c = filled(env, 1)
+def test_an_empty_pull_is_answered(path):
+    c = filled(path, 1)
     create(c, "d")
     c.fetch("S", "d", 1)
     inbox = c.new_inbox()
@@ -59,8 +60,8 @@ def test_an_empty_pull_is_answered(env):
         assert msg.status == status and text in msg.description, msg
 
 
-def test_members_of_later_versions_spoil_no_request_for_messages(env):
-    _, c = filled(env, 2)
+def test_members_of_later_versions_spoil_no_request_for_messages(path):
+    c = filled(path, 2)
     create(c, "d")
     msg = c.fetch("S", "d", 1, later="x")[0]
     c.ack(msg, b'-NAK {"delay": 3600000000000, "later": 1}')
@@ -69,8 +70,8 @@ def test_members_of_later_versions_spoil_no_request_for_messages(env):
     assert c.request("$JS.API.DIRECT.GET.S", json.dumps({"seq": 1, "later": "x"})).data == b"m1"
 
 
-def test_a_waiting_pull_gets_what_is_published(env):
-    _, c = filled(env, 0)
+def test_a_waiting_pull_gets_what_is_published(path):
+    c = filled(path, 0)
     create(c, "d")
     inbox = c.new_inbox()
     sub = c.sub(inbox)
@@ -82,8 +83,8 @@ def test_a_waiting_pull_gets_what_is_published(env):
     assert sub.next().data == b"b"
 
 
-def test_what_is_not_acknowledged_comes_again(env):
-    _, c = filled(env, 2)
+def test_what_is_not_acknowledged_comes_again(path):
+    c = filled(path, 2)
     create(c, "d", ack_wait=int(0.5e9))
     first = c.fetch("S", "d", 2)
     c.double_ack(first[0])
@@ -94,8 +95,8 @@ def test_what_is_not_acknowledged_comes_again(env):
     assert info(c, "d")["num_redelivered"] == 0
 
 
-def test_answers_other_than_ack(env):
-    _, c = filled(env, 3)
+def test_answers_other_than_ack(path):
+    c = filled(path, 3)
     create(c, "d", ack_wait=int(20e9))
     one, two, three = c.fetch("S", "d", 3)
     c.ack(one, b"-NAK")
@@ -112,9 +113,9 @@ def test_answers_other_than_ack(env):
     assert after["num_ack_pending"] == 0 and after["ack_floor"]["stream_seq"] == 3, after
 
 
-def test_a_pull_behind_a_nak_gets_the_message_again(env):
-    env.only_gannet("a nats-server does not guarantee this")
-    _, c = filled(env)
+def test_a_pull_behind_a_nak_gets_the_message_again(path):
+    path.env.only_gannet("a nats-server does not guarantee this")
+    c = filled(path)
     create(c, "d")
     for seq in range(1, 6):
         first = c.fetch("S", "d", 1)[0]
@@ -124,8 +125,8 @@ def test_a_pull_behind_a_nak_gets_the_message_again(env):
         c.ack(again)
 
 
-def test_the_subject_names_a_consumer_and_a_durable_name_wins(env):
-    _, c = filled(env)
+def test_the_subject_names_a_consumer_and_a_durable_name_wins(path):
+    c = filled(path)
     for subject, names, made in [("CREATE.S.d", {"durable_name": "d", "name": "x"}, "d"),
                                  ("DURABLE.CREATE.S.e", {"durable_name": "e", "name": "x"}, "e"),
                                  ("CREATE.S.f", {"name": "x"}, "f")]:
@@ -140,8 +141,8 @@ def test_a_server_that_stands_alone_has_no_replicas(env):
     fails(10074, c.api, "CONSUMER.DURABLE.CREATE.S.d", consumer_body("d", num_replicas=3))
 
 
-def test_max_deliver_and_max_ack_pending_hold(env):
-    _, c = filled(env, 5)
+def test_max_deliver_and_max_ack_pending_hold(path):
+    c = filled(path, 5)
     create(c, "d", ack_wait=int(0.3e9), max_deliver=2)
     assert len(c.fetch("S", "d", 5)) == 5
     again = c.fetch("S", "d", 5, 3)
@@ -154,8 +155,8 @@ def test_max_deliver_and_max_ack_pending_hold(env):
     assert [m.data for m in c.fetch("S", "p", 5, 0.5)] == [b"m3"]
 
 
-def test_start_policies_and_filters(env):
-    _, c = filled(env, 10)
+def test_start_policies_and_filters(path):
+    c = filled(path, 10)
     rows = [("all", {}, b"m1"), ("last", {"deliver_policy": "last"}, b"m10"),
             ("seq", {"deliver_policy": "by_start_sequence", "opt_start_seq": 4}, b"m4"),
             ("lps", {"deliver_policy": "last_per_subject", "filter_subject": "s.*"}, b"m9"),
@@ -169,8 +170,8 @@ def test_start_policies_and_filters(env):
     assert c.fetch("S", "new", 1)[0].data == b"fresh"
 
 
-def test_a_push_consumer_delivers_to_its_subject(env):
-    node, c = filled(env, 5)
+def test_a_push_consumer_delivers_to_its_subject(path):
+    c = filled(path, 5)
     inbox = c.new_inbox()
     sub = c.sub(inbox)
     c.flush()
@@ -183,14 +184,14 @@ def test_a_push_consumer_delivers_to_its_subject(env):
         c.ack(m)
     servers.eventually(lambda: info(c, "push")["ack_floor"]["stream_seq"] == 5, 5, "the ack floor")
     assert info(c, "push")["push_bound"] is True
-    other = node.client()
+    other = path.client()
     c.unsub(sub)
     servers.eventually(lambda: not info(other, "push").get("push_bound"), 5, "the end of the interest")
 
 
-def test_a_push_group_shares_messages(env):
-    node, c = filled(env, 0)
-    members = [node.client() for _ in range(3)]
+def test_a_push_group_shares_messages(path):
+    c = filled(path, 0)
+    members = [path.client() for _ in range(3)]
     subs = [m.sub("deliver.here", queue="g") for m in members]
     for m in members:
         m.flush()
@@ -211,8 +212,8 @@ def test_a_push_group_shares_messages(env):
     assert sorted(got) == list(range(60))
 
 
-def test_an_idle_push_consumer_sends_heartbeats(env):
-    _, c = filled(env, 1)
+def test_an_idle_push_consumer_sends_heartbeats(path):
+    c = filled(path, 1)
     inbox = c.new_inbox()
     sub = c.sub(inbox)
     create(c, "hb", deliver_subject=inbox, idle_heartbeat=int(0.3e9), ack_policy="none")
@@ -222,8 +223,8 @@ def test_an_idle_push_consumer_sends_heartbeats(env):
     assert beat.header("Nats-Last-Consumer") == "1" and beat.header("Nats-Last-Stream") == "1", beat
 
 
-def test_consumers_are_listed_changed_paused_and_deleted(env):
-    _, c = filled(env, 1)
+def test_consumers_are_listed_changed_paused_and_deleted(path):
+    c = filled(path, 1)
     for name in ("a", "b"):
         create(c, name)
     assert sorted(c.api("CONSUMER.NAMES.S")["consumers"]) == ["a", "b"]
@@ -244,8 +245,8 @@ def test_consumers_are_listed_changed_paused_and_deleted(env):
     fails(10014, c.api, "CONSUMER.DELETE.S.a")
 
 
-def test_an_ephemeral_consumer_ends_when_nobody_asks(env):
-    _, c = filled(env, 1)
+def test_an_ephemeral_consumer_ends_when_nobody_asks(path):
+    c = filled(path, 1)
     made = c.api("CONSUMER.CREATE.S", {"stream_name": "S", "config": {
         "ack_policy": "explicit", "inactive_threshold": int(0.5e9)}})
     assert made["name"]
@@ -264,8 +265,8 @@ def test_what_only_a_deleted_consumer_wanted_goes_by_itself(env):
     servers.eventually(lambda: c.api("STREAM.INFO.S")["state"]["messages"] == 10000, 20, "half of them")
 
 
-def test_a_deleted_consumer_ends_waiting_pulls(env):
-    _, c = filled(env, 0)
+def test_a_deleted_consumer_ends_waiting_pulls(path):
+    c = filled(path, 0)
     create(c, "d")
     inbox = c.new_inbox()
     sub = c.sub(inbox)
@@ -277,7 +278,8 @@ def test_a_deleted_consumer_ends_waiting_pulls(env):
 
 
 def test_a_server_that_stops_ends_waiting_pulls(env):
-    node, c = filled(env, 0)
+    node = env.server().wait_jetstream()
+    c = filled(node, 0)
     create(c, "d")
     c.api("CONSUMER.CREATE.S.e", {"stream_name": "S", "config": {"name": "e", "ack_policy": "none"}})
     waiting = [c.sub("in.d"), c.sub("in.e")]
@@ -290,8 +292,8 @@ def test_a_server_that_stops_ends_waiting_pulls(env):
         assert (m.status, m.description, m.header("Nats-Pending-Messages")) == (409, "Server Shutdown", "3"), m
 
 
-def test_a_pull_that_does_not_wait_ends_with_its_first_heartbeat(env):
-    _, c = filled(env, 9)
+def test_a_pull_that_does_not_wait_ends_with_its_first_heartbeat(path):
+    c = filled(path, 9)
     create(c, "d", max_ack_pending=5)
     sub = c.sub("in")
     c.pub("$JS.API.CONSUMER.MSG.NEXT.S.d", '{"batch":9,"no_wait":true,"expires":5000000000,"idle_heartbeat":200000000}', reply="in")
@@ -299,9 +301,8 @@ def test_a_pull_that_does_not_wait_ends_with_its_first_heartbeat(env):
     assert sub.next(2).status == 404
 
 
-def test_a_pull_too_many_hears_nothing(env):
-    node = env.server()
-    client = node.client()
+def test_a_pull_too_many_hears_nothing(path):
+    client = path.client()
     client.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
     client.api("CONSUMER.DURABLE.CREATE.S.C", {"stream_name": "S", "config": {
         "durable_name": "C", "ack_policy": "explicit", "max_waiting": 1}})
@@ -316,9 +317,9 @@ def test_a_pull_too_many_hears_nothing(env):
     assert first.next().data == b"x" and second.none(0.3)
 
 
-def test_what_a_client_that_left_did_not_get_is_not_used_up(env):
-    env.only_gannet("a nats-server does not guarantee this")
-    _, c = filled(env, 0)
+def test_what_a_client_that_left_did_not_get_is_not_used_up(path):
+    path.env.only_gannet("a nats-server does not guarantee this")
+    c = filled(path, 0)
     create(c, "d", max_deliver=1)
     subs = []
     for i in range(100):
@@ -329,6 +330,10 @@ def test_what_a_client_that_left_did_not_get_is_not_used_up(env):
         c.send(f"UNSUB {subs[-1].sid}\r\n".encode())  # while the message is on its way, or just before or after
         c.flush()
     got = [int(m.data) for s in subs for m in s.msgs]
+    if path.differs("delivery-in-transit"):
+        got += [int(m.data) for m in c.fetch("S", "d", 100, 0.5)]
+        assert got and len(set(got)) == len(got), got
+        return
     while len(got) < 100:
         more = c.fetch("S", "d", 100 - len(got), 2)
         assert more, sorted(set(range(100)) - set(got))
@@ -357,9 +362,8 @@ def test_a_full_stream_starves_no_consumer(env):
         thread.join()
 
 
-def test_nobody_takes_acks_that_are_not_asked_for(env):
-    node = env.server()
-    client = node.client()
+def test_nobody_takes_acks_that_are_not_asked_for(path):
+    client = path.client()
     client.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
     client.js_pub("s", "x")
     client.api("CONSUMER.DURABLE.CREATE.S.C", {"stream_name": "S", "config": {"durable_name": "C", "ack_policy": "none"}})
@@ -368,8 +372,8 @@ def test_nobody_takes_acks_that_are_not_asked_for(env):
         client.double_ack(msg)
 
 
-def test_a_consumer_is_reset(env):
-    _, c = started(env)
+def test_a_consumer_is_reset(path):
+    c = path.client()
     make(c)
     for i in range(1, 6):
         c.js_pub(f"s.{i}", str(i))
@@ -390,21 +394,21 @@ def test_a_consumer_is_reset(env):
     fails(10025, c.api, "CONSUMER.RESET.S.new", {"seq": "x"})
 
 
-def test_an_ephemeral_consumer_is_created_once(env):
-    _, c = filled(env, 0)
+def test_an_ephemeral_consumer_is_created_once(path):
+    c = filled(path, 0)
 
     def create(**config):
         name = config["name"]
         return c.request(f"$JS.API.CONSUMER.CREATE.S.{name}",
                          json.dumps({"stream_name": "S", "action": "create", "config": config})).json().get("error", {}).get("err_code")
-    assert [create(name="e"), create(name="e")] == [None, 10148]
+    assert [create(name="e"), create(name="e")] == [None, None if path.differs("clustered") else 10148]
     assert [create(name="t", inactive_threshold=10**10) for _ in "ab"] == [None, None]
     assert [create(name="d", durable_name="d") for _ in "ab"] == [None, None]
 
 
-def test_a_durable_consumer_that_is_updated_by_name_stays(env):
+def test_a_durable_consumer_that_is_updated_by_name_stays(path):
     """It isn't one of those that go when nobody uses them for five seconds."""
-    _, c = filled(env, 1)
+    c = filled(path, 1)
     create(c, "d")
     config = {"name": "d", "ack_policy": "explicit", "max_deliver": 5}
     got = c.api("CONSUMER.CREATE.S.d", {"stream_name": "S", "config": config})["config"]
@@ -413,8 +417,8 @@ def test_a_durable_consumer_that_is_updated_by_name_stays(env):
     assert "inactive_threshold" not in got, got
 
 
-def test_events_of_a_consumer(env):
-    _, c = filled(env, 1)
+def test_events_of_a_consumer(path):
+    c = filled(path, 1)
     events = c.sub("$JS.EVENT.ADVISORY.CONSUMER.>")
     group = {"priority_groups": ["A"], "priority_policy": "pinned_client"}
     for name, config in (("plain", {"name": "plain"}), ("d", {"durable_name": "d", "ack_policy": "explicit", **group})):
@@ -425,11 +429,11 @@ def test_events_of_a_consumer(env):
     c.fetch("S", "d", 1, group="A")
     got = events.take(7)
     assert [m.subject.split(".")[4] for m in got] == ["CREATED", "PAUSE", "PAUSE"] * 2 + ["PINNED"], got
-    assert got[-1].json()["account"] == "$G"
+    assert got[-1].json()["account"] == path.account
 
 
-def test_an_ephemeral_consumer_without_acks_is_updated(env):
-    _, c = filled(env, 6)
+def test_an_ephemeral_consumer_without_acks_is_updated(path):
+    c = filled(path, 6)
 
     def update(**config):
         answer = c.request("$JS.API.CONSUMER.CREATE.S.e", json.dumps({"stream_name": "S", "config": {"name": "e", **config}})).json()
@@ -443,9 +447,9 @@ def test_an_ephemeral_consumer_without_acks_is_updated(env):
     assert len(c.api("CONSUMER.NAMES.S")["consumers"]) == 1
 
 
-def test_info_tells_of_what_its_client_sent_before(env):
-    env.only_gannet("a nats-server does not guarantee this")
-    _, c = filled(env, 0)
+def test_info_tells_of_what_its_client_sent_before(path):
+    path.env.only_gannet("a nats-server does not guarantee this")
+    c = filled(path, 0)
     c.api("CONSUMER.CREATE.S.c", {"stream_name": "S", "config": {"name": "c", "durable_name": "c", "ack_policy": "explicit"}})
     for i in range(1, 21):
         c.pub("s.x", "nobody waits for its ack")
@@ -454,8 +458,8 @@ def test_info_tells_of_what_its_client_sent_before(env):
         assert c.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0
 
 
-def test_answers_to_flow_control_are_acks(env):
-    _, c = filled(env, 5)
+def test_answers_to_flow_control_are_acks(path):
+    c = filled(path, 5)
     fails(10218, create, c, "pull", ack_policy="flow_control")
     fails(10221, create, c, "wait", ack_policy="flow_control", deliver_subject="d", ack_wait=1000000000)
     sub = c.sub("deliver.f")

@@ -29,8 +29,8 @@ def test_increments_add_up(env):
     assert total(c, "s.2") == b'{"val":"-1"}'
 
 
-def test_what_does_not_count_is_refused(env):
-    _, c = started(env)
+def test_what_does_not_count_is_refused(path):
+    c = path.client()
     make(c, allow_msg_counter=True)
     make(c, "N", ["n"])
     fails(10168, add, c, "n", "1")
@@ -44,8 +44,8 @@ def test_what_does_not_count_is_refused(env):
     fails(10052, c.api, "STREAM.UPDATE.S", {**config, "allow_msg_counter": False})
 
 
-def test_a_sum_of_sources_counts_each_once(env):
-    _, c = started(env)
+def test_a_sum_of_sources_counts_each_once(path):
+    c = path.client()
     make(c, "A", ["a.*"], allow_msg_counter=True)
     make(c, "B", ["b.*"], allow_msg_counter=True)
     sources = [{"name": n, "subject_transforms": [{"src": f"{n.lower()}.*", "dest": "s.{{wildcard(1)}}"}]} for n in "AB"]

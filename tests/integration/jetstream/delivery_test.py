@@ -1,6 +1,8 @@
 """Edge cases of consumers and requests. Tests without only_gannet pass on nats-server too."""
 
+import hashlib
 import json
+import string
 
 import pytest
 
@@ -12,9 +14,9 @@ NEXT = "$JS.API.CONSUMER.MSG.NEXT.S.c"
 
 
 @pytest.fixture
-def c(env):
-    """A client of a new server that has the stream S."""
-    client = env.server().client()
+def c(path):
+    """A client of a new account that has the stream S."""
+    client = path.client()
     stream(client, "S")
     return client
 
@@ -43,8 +45,8 @@ def test_a_start_beyond_the_end_is_honoured(c):
     assert sequences(c.fetch("S", "c", 2, 10)) == [5, 6]
 
 
-def test_a_watcher_beyond_the_end_gets_the_next_message(env, c):
-    env.only_gannet()
+def test_a_watcher_beyond_the_end_gets_the_next_message(path, c):
+    path.env.only_gannet()
     inbox = c.sub("watch")
     watcher = {"durable_name": "", "ack_policy": "none", "deliver_subject": "watch", "mem_storage": True}
     consumer(c, "S", "c", deliver_policy="by_start_sequence", opt_start_seq=50, **watcher)
@@ -54,14 +56,14 @@ def test_a_watcher_beyond_the_end_gets_the_next_message(env, c):
 
 def test_a_moved_push_consumer_redelivers_first(c):
     publish(c, "S.a", 2)
-    old = c.sub("old")
-    consumer(c, "S", "c", deliver_subject="old", ack_wait=600 * SECOND)
+    old = c.sub("deliver.old")
+    consumer(c, "S", "c", deliver_subject="deliver.old", ack_wait=600 * SECOND)
     old.take(2)
     c.unsub(old)
     eventually(lambda: not info(c, "S", "c").get("push_bound"))
     publish(c, "S.a")
-    new = c.sub("new")
-    consumer(c, "S", "c", deliver_subject="new", ack_wait=600 * SECOND)
+    new = c.sub("deliver.new")
+    consumer(c, "S", "c", deliver_subject="deliver.new", ack_wait=600 * SECOND)
     assert sequences(new.take(3, 10)) == [1, 2, 3]
 
 
@@ -99,19 +101,23 @@ def test_a_plain_body_needs_no_priority_group(c, body, count):
     assert info(c, "S", "c")["num_ack_pending"] == count
 
 
-def test_a_pull_may_come_just_before_its_subscription(env, c):
-    env.only_gannet()  # nats-server wins or loses this race by chance
+def test_a_pull_may_come_just_before_its_subscription(path, c):
+    path.env.only_gannet()  # nats-server wins or loses this race by chance
     consumer(c, "S", "c")
     publish(c, "S.a")
     c.pub(NEXT, b"1", "late.inbox")
     assert sequences([c.sub("late.inbox").next(10)]) == [1]
 
 
-def test_long_ack_subjects_may_have_more_tokens(c):
+def test_long_ack_subjects_may_have_more_tokens(path, c):
     consumer(c, "S", "c")
     publish(c, "S.a")
     (message,) = c.fetch("S", "c", 1, 10)
-    c.request("$JS.ACK._.szMpdrwD." + message.reply.removeprefix("$JS.ACK.") + ".more.to.come", b"+ACK")
+    digits = string.digits + string.ascii_uppercase + string.ascii_lowercase
+    account = "".join(digits[byte % 62] for byte in hashlib.sha256(path.account.encode()).digest()[:8])
+    short = ".".join(message.reply.split(".")[-7:])
+    long = message.reply if path.differs("other-domain") else f"$JS.ACK.hub.{account}.{short}"
+    c.request(long + ".more.to.come", b"+ACK")
     assert info(c, "S", "c")["num_ack_pending"] == 0
 
 

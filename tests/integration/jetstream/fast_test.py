@@ -1,6 +1,6 @@
 """fast_test - batches that are stored as they come; all they say stands in the reply subjects."""
 import servers
-from js_helpers import get, make, started, state
+from js_helpers import get, make, state
 
 
 class Fast:
@@ -14,11 +14,11 @@ class Fast:
         self.client.pub("s.1", data, f"{self.prefix}.{seq}.{step}.$FI", headers or None)
 
     def answer(self, timeout=5.0):
-        return self.sub.next(timeout).json()
+        return {key: value for key, value in self.sub.next(timeout).json().items() if key != "domain"}
 
 
-def test_a_fast_batch_is_acknowledged_now_and_then(env):
-    _, c = started(env)
+def test_a_fast_batch_is_acknowledged_now_and_then(path):
+    c = path.client()
     make(c, allow_batched=True)
     batch = Fast(c)
     batch.put(1)
@@ -31,8 +31,8 @@ def test_a_fast_batch_is_acknowledged_now_and_then(env):
     assert state(c)["messages"] == 24
 
 
-def test_a_gap_ends_a_batch_or_not(env):
-    _, c = started(env)
+def test_a_gap_ends_a_batch_or_not(path):
+    c = path.client()
     make(c, allow_batched=True)
     for gap, count in (("fail", 2), ("ok", 5)):
         batch = Fast(c, gap, 100, gap)
@@ -51,8 +51,8 @@ def test_a_gap_ends_a_batch_or_not(env):
     assert batch.answer()["count"] == 2
 
 
-def test_nothing_behind_a_refused_message_is_stored(env):
-    _, c = started(env)
+def test_nothing_behind_a_refused_message_is_stored(path):
+    c = path.client()
     make(c, allow_batched=True)
     batch = Fast(c)
     for i in range(1, 9):
@@ -100,8 +100,8 @@ def test_a_batch_through_an_import_gets_every_answer(env):
     assert "error" in unknown.answer()
 
 
-def test_a_batch_that_goes_back_is_told_and_ends(env):
-    _, c = started(env)
+def test_a_batch_that_goes_back_is_told_and_ends(path):
+    c = path.client()
     make(c, allow_batched=True)
     batch = Fast(c, gap="ok")
     for seq in (1, 2, 3, 2):
@@ -111,8 +111,8 @@ def test_a_batch_that_goes_back_is_told_and_ends(env):
     assert batch.answer()["count"] == 3
 
 
-def test_the_answer_to_a_batch_with_duplicates_names_the_last_new_message(env):
-    _, c = started(env)
+def test_the_answer_to_a_batch_with_duplicates_names_the_last_new_message(path):
+    c = path.client()
     make(c, allow_batched=True)
     repeated = {"Nats-Msg-Id": "one"}
     c.js_pub("s.1", headers=repeated)

@@ -2,7 +2,7 @@
 import json
 
 import servers
-from js_helpers import consumer_body, make, started
+from js_helpers import consumer_body, make
 from natsraw import Timeout
 
 
@@ -16,16 +16,16 @@ def next_message(sub, timeout=5.0):
     return msg
 
 
-def grouped(env, policy, **config):
-    _, c = started(env)
+def grouped(path, policy, **config):
+    c = path.client()
     make(c)
     c.api("CONSUMER.DURABLE.CREATE.S.c",
           consumer_body("c", priority_groups=["A"], priority_policy=policy, **config))
     return c, [(c.new_inbox(),) for _ in range(2)]
 
 
-def test_one_client_is_pinned_until_it_is_unpinned(env):
-    c, ((a,), (b,)) = grouped(env, "pinned_client", priority_timeout=30_000_000_000)
+def test_one_client_is_pinned_until_it_is_unpinned(path):
+    c, ((a,), (b,)) = grouped(path, "pinned_client", priority_timeout=30_000_000_000)
     first, second = c.sub(a), c.sub(b)
     pull(c, a, batch=1)
     c.flush()
@@ -47,8 +47,8 @@ def test_one_client_is_pinned_until_it_is_unpinned(env):
     assert first.next(5.0).status == 423
 
 
-def test_overflow_waits_for_its_threshold(env):
-    c, ((a,), _) = grouped(env, "overflow")
+def test_overflow_waits_for_its_threshold(path):
+    c, ((a,), _) = grouped(path, "overflow")
     sub = c.sub(a)
     pull(c, a, batch=10, min_pending=3)
     c.flush()
@@ -100,8 +100,8 @@ def test_pins_hold_across_nodes_and_leaders(env):
     assert got.data == b"3" and got.header("Nats-Pin-Id") != pin, got
 
 
-def test_the_most_urgent_is_served_first(env):
-    c, ((a,), (b,)) = grouped(env, "prioritized")
+def test_the_most_urgent_is_served_first(path):
+    c, ((a,), (b,)) = grouped(path, "prioritized")
     spare, urgent = c.sub(a), c.sub(b)
     pull(c, a, batch=1, priority=5)
     pull(c, b, batch=1, priority=1)

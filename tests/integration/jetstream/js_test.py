@@ -1,4 +1,4 @@
-"""js_test - JetStream on one node: streams, publishes, reads, what a restart keeps."""
+"""js_test - JetStream on each path: streams, publishes, reads, what a restart keeps."""
 import json
 
 import pytest
@@ -9,8 +9,8 @@ from js_helpers import consumer_body, fails, get, make, started, state
 from natsraw import NoResponders
 
 
-def test_a_stream_is_made_shown_listed_and_deleted(env):
-    _, c = started(env)
+def test_a_stream_is_made_shown_listed_and_deleted(path):
+    c = path.client()
     made = make(c, max_msgs=1000, description="first")
     assert made["type"] == "io.nats.jetstream.api.v1.stream_create_response" and made["did_create"]
     config = made["config"]
@@ -27,7 +27,8 @@ def test_a_stream_is_made_shown_listed_and_deleted(env):
     assert c.api("STREAM.LIST")["total"] == 1
     info = c.api("STREAM.INFO.S")
     assert info["config"]["name"] == "S"
-    assert info["cluster"]["leader"] == "n1" and "cluster" not in made  # clients compare the rest
+    assert path.servers.hub.named(info["cluster"]["leader"])
+    assert ("cluster" in made) == path.differs("clustered")  # clients compare the rest
     assert c.api("INFO")["streams"] == 1
     assert c.api("STREAM.DELETE.S")["success"]
     fails(10059, c.api, "STREAM.INFO.S")
@@ -39,8 +40,8 @@ def test_a_request_counts_when_it_is_answered(env):
     assert [c.api("INFO")["api"]["total"] for _ in range(3)] == [2, 3, 4]
 
 
-def test_a_stream_is_updated(env):
-    _, c = started(env)
+def test_a_stream_is_updated(path):
+    c = path.client()
     make(c, max_msgs=10)
     config = c.api("STREAM.INFO.S")["config"]
     config.update(max_msgs=3, subjects=["s.>", "t.*"])
@@ -52,8 +53,8 @@ def test_a_stream_is_updated(env):
     fails(10052, c.api, "STREAM.UPDATE.S", config)
 
 
-def test_publishes_are_acknowledged_with_their_sequence(env):
-    _, c = started(env)
+def test_publishes_are_acknowledged_with_their_sequence(path):
+    c = path.client()
     make(c)
     for i in range(1, 11):
         assert c.js_pub(f"s.{i % 3}", f"m{i}") == {"stream": "S", "seq": i}
@@ -67,8 +68,8 @@ def test_publishes_are_acknowledged_with_their_sequence(env):
         c.js_pub("nowhere.1", "x")
 
 
-def test_a_message_id_is_stored_once(env):
-    _, c = started(env)
+def test_a_message_id_is_stored_once(path):
+    c = path.client()
     make(c)
     first = c.js_pub("s.1", "a", headers={"Nats-Msg-Id": "id1"})
     again = c.js_pub("s.1", "b", headers={"Nats-Msg-Id": "id1"})
@@ -77,8 +78,8 @@ def test_a_message_id_is_stored_once(env):
     assert state(c)["messages"] == 2
 
 
-def test_expectations_of_a_publish_are_checked(env):
-    _, c = started(env)
+def test_expectations_of_a_publish_are_checked(path):
+    c = path.client()
     make(c)
     c.js_pub("s.1", "a", headers={"Nats-Msg-Id": "id1"})
     rows = [("Nats-Expected-Last-Sequence", "7", 10071), ("Nats-Expected-Stream", "Q", 10060),
@@ -92,8 +93,8 @@ def test_expectations_of_a_publish_are_checked(env):
     assert c.js_pub("s.new", "z", headers={"Nats-Expected-Last-Subject-Sequence": "0"})["seq"] == 5
 
 
-def test_limits_drop_the_oldest_or_refuse(env):
-    _, c = started(env)
+def test_limits_drop_the_oldest_or_refuse(path):
+    c = path.client()
     make(c, max_msgs=5)
     make(c, "N", ("n.>",), max_msgs=2, discard="new")
     make(c, "P", ("p.>",), max_msgs_per_subject=2)
@@ -110,8 +111,8 @@ def test_limits_drop_the_oldest_or_refuse(env):
     fails(10054, c.js_pub, "m.1", "x" * 11)
 
 
-def test_purge_and_delete_of_messages(env):
-    _, c = started(env)
+def test_purge_and_delete_of_messages(path):
+    c = path.client()
     make(c)
     for i in range(1, 21):
         c.js_pub(f"s.{i % 2}", str(i))
@@ -127,16 +128,16 @@ def test_purge_and_delete_of_messages(env):
     assert c.js_pub("s.1", "x")["seq"] == 21
 
 
-def test_subjects_are_told_when_there_are_any(env):
-    _, c = started(env)
+def test_subjects_are_told_when_there_are_any(path):
+    c = path.client()
     make(c)
     c.js_pub("s.a", "x")
     told = [c.api("STREAM.INFO.S", {"subjects_filter": f})["state"].get("subjects") for f in (">", "nothing")]
     assert told == [{"s.a": 1}, None], told
 
 
-def test_subjects_that_differ_after_a_zero_byte_are_listed_apart(env):
-    _, c = started(env)
+def test_subjects_that_differ_after_a_zero_byte_are_listed_apart(path):
+    c = path.client()
     make(c, allow_direct=True)
     subjects = ["s.k", "s.k\0x", "s.k\0y"]
     for subject in subjects:
@@ -147,8 +148,8 @@ def test_subjects_that_differ_after_a_zero_byte_are_listed_apart(env):
     assert [inbox.next(10).data.decode() for _ in subjects] == subjects
 
 
-def test_direct_get_answers_with_the_message_itself(env):
-    _, c = started(env)
+def test_direct_get_answers_with_the_message_itself(path):
+    c = path.client()
     make(c, allow_direct=True)
     for i in range(1, 4):
         c.js_pub(f"s.{i}", f"m{i}", headers={"K": "v"})
@@ -160,8 +161,8 @@ def test_direct_get_answers_with_the_message_itself(env):
     assert c.request("$JS.API.DIRECT.GET.S.s.9").status == 404
 
 
-def test_the_last_messages_up_to_a_time_are_those_before_it(env):
-    _, c = started(env)
+def test_the_last_messages_up_to_a_time_are_those_before_it(path):
+    c = path.client()
     make(c, allow_direct=True)
     for i in range(1, 4):
         c.js_pub("s.x", f"m{i}")
@@ -171,8 +172,8 @@ def test_the_last_messages_up_to_a_time_are_those_before_it(env):
         assert (msg.data, msg.status) == (data, status), (time, msg)
 
 
-def test_max_age_ends_messages(env):
-    _, c = started(env)
+def test_max_age_ends_messages(path):
+    c = path.client()
     make(c, max_age=int(0.5e9), duplicate_window=int(0.2e9))
     c.js_pub("s.1", "x")
     assert state(c)["messages"] == 1
@@ -180,8 +181,8 @@ def test_max_age_ends_messages(env):
     assert state(c)["last_seq"] == 1
 
 
-def test_work_queue_and_interest_drop_what_is_acknowledged(env):
-    _, c = started(env)
+def test_work_queue_and_interest_drop_what_is_acknowledged(path):
+    c = path.client()
     make(c, retention="workqueue")
     c.api("CONSUMER.DURABLE.CREATE.S.w", consumer_body("w"))
     for i in range(10):
@@ -240,8 +241,8 @@ def test_what_was_acknowledged_survives_kills(env):
     assert get(c, acked)[1] == b"2.199"
 
 
-def test_key_value_as_clients_use_it(env):
-    _, c = started(env)
+def test_key_value_as_clients_use_it(path):
+    c = path.client()
     c.api("STREAM.CREATE.KV_b", {
         "name": "KV_b", "subjects": ["$KV.b.>"], "max_msgs_per_subject": 5, "discard": "new", "allow_rollup_hdrs": True,
         "deny_delete": True, "allow_direct": True, "storage": "file", "num_replicas": 1, "max_msgs": -1,
@@ -267,8 +268,8 @@ def test_key_value_as_clients_use_it(env):
     fails(10057, c.api, "STREAM.MSG.DELETE.KV_b", {"seq": 3})
 
 
-def test_a_watcher_sees_what_is_there_and_what_comes(env):
-    _, c = started(env)
+def test_a_watcher_sees_what_is_there_and_what_comes(path):
+    c = path.client()
     make(c, max_msgs_per_subject=1)
     for i in range(4):
         c.js_pub(f"s.{i % 2}", str(i))
@@ -286,9 +287,8 @@ def test_a_watcher_sees_what_is_there_and_what_comes(env):
     assert msg.subject == "s.9" and msg.data == b"new"
 
 
-def test_a_direct_get_that_names_nothing_is_empty(env):
-    node = env.server()
-    client = node.client()
+def test_a_direct_get_that_names_nothing_is_empty(path):
+    client = path.client()
     client.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "allow_direct": True})
     client.js_pub("s", "x")
     for body in ({}, {"batch": 3}, {"seq": 0, "batch": 2}, {"batch": 2, "up_to_seq": 1}):
@@ -296,9 +296,8 @@ def test_a_direct_get_that_names_nothing_is_empty(env):
         assert (msg.status, msg.description) == (408, "Empty Request"), (body, msg)
 
 
-def test_a_direct_get_without_headers_has_none(env):
-    node = env.server()
-    client = node.client()
+def test_a_direct_get_without_headers_has_none(path):
+    client = path.client()
     client.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"], "allow_direct": True})
     client.js_pub("s", "x", headers={"A": "b"})
     for request in ({"seq": 1}, {"last_by_subj": "s"}, {"next_by_subj": "s", "up_to_seq": 9}):

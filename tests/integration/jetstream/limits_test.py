@@ -17,17 +17,6 @@ def error(answer):
     return answer.get("error", {}).get("err_code")
 
 
-def account(env, limits, name="limits.conf"):
-    return env.file(name, f"accounts {{ A {{ users: [ {{user: a, password: x}} ], jetstream: {{ {limits} }} }} }}")
-
-
-def started(env, text):
-    node = env.server("-c", text)
-    client = node.login("a", "x")
-    servers.eventually(lambda: error(api(client, "STREAM.NAMES")) is None, 10, "JetStream")
-    return node, client
-
-
 def limit_is(client, key, value):
     servers.eventually(lambda: api(client, "INFO")["limits"][key] == value, 5, f"{key} {value}")
 
@@ -37,9 +26,9 @@ def consumer(client, name, **config):
     return api(client, f"CONSUMER.DURABLE.CREATE.S.{name}", body)
 
 
-def test_an_account_keeps_to_its_jetstream_limits(env):
-    node, a = started(env, account(env, "max_mem: 0, max_file: 1000000, max_streams: 2, max_consumers: 2, "
-                                        "max_ack_pending: 20, disk_max_stream_bytes: 600000, max_bytes_required: true"))
+def test_an_account_keeps_to_its_jetstream_limits(path):
+    a = path.configure("max_mem: 0, max_file: 1000000, max_streams: 2, max_consumers: 2, "
+                       "max_ack_pending: 20, disk_max_stream_bytes: 600000, max_bytes_required: true").client()
     limit_is(a, "max_streams", 2)
     info = api(a, "INFO")["limits"]
     assert (info["max_memory"], info["max_storage"], info["max_consumers"], info["max_ack_pending"],
@@ -59,11 +48,10 @@ def test_an_account_keeps_to_its_jetstream_limits(env):
     assert error(made) is None and made["config"]["max_ack_pending"] == 20, made
     assert error(consumer(a, "D", max_ack_pending=5)) is None
     assert error(consumer(a, "E")) == 10026
-    assert node.running()
 
 
-def test_storage_ends_where_the_account_does(env):
-    _, a = started(env, account(env, "max_mem: -1, max_file: 100000"))
+def test_storage_ends_where_the_account_does(path):
+    a = path.configure("max_mem: -1, max_file: 100000").client()
     limit_is(a, "max_storage", 100000)
     assert error(api(a, "STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})) is None
     refused = None
@@ -76,14 +64,12 @@ def test_storage_ends_where_the_account_does(env):
     assert "error" not in json.loads(a.request("s", b"x", timeout=5).data)
 
 
-def test_a_reload_brings_new_limits(env):
-    env.only_gannet("a nats-server forgets its flags at a reload")
-    node, a = started(env, account(env, "max_streams: 1"))
+def test_a_reload_brings_new_limits(path):
+    a = path.configure("max_streams: 1").client()
     limit_is(a, "max_streams", 1)
     assert error(api(a, "STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})) is None
     assert error(api(a, "STREAM.CREATE.T", {"name": "T", "subjects": ["t"]})) is not None
-    account(env, "max_streams: 2")
-    node.send_signal(signal.SIGHUP)
+    path.configure("max_streams: 2")
     limit_is(a, "max_streams", 2)
     assert error(api(a, "STREAM.CREATE.T", {"name": "T", "subjects": ["t"]})) is None
 
