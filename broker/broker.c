@@ -1,7 +1,6 @@
 /* broker.c - wires listener, router, engine, peers' interest and monitoring; lame duck. */
 #include "broker/broker.h"
 
-#include "broker/account/subject.h"
 #include "broker/auth/resolver/resolver.h"
 #include "broker/broker_impl.h"
 #include "broker/client/conn.h"
@@ -16,7 +15,6 @@
 #include "broker/js/engine.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish.h"
-#include "broker/js/stream/schedule.h"
 #include "broker/lame_duck.h"
 #include "broker/leaf/leaf.h"
 #include "broker/monitor/http.h"
@@ -24,180 +22,22 @@
 #include "broker/monitor/status/vitals.h"
 #include "broker/monitor/sys.h"
 #include "broker/urls.h"
-#include "cluster/interest.h"
-#include "cluster/relay.h"
 #include "cluster/route_gate.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
-/* Waiting for a peer: then clients that publish to it are not read on. Less than what catch-up and
- * proposals wait for in the same queue (catchup_send.c, propose.c), or they would never have their
- * turn; far above what a quick link has under way. */
-#define BROKER_RELAYED_BYTES MIB(1)
-#define BROKER_HOPS_MAX 127 /* of a followed message, as a frame can say it */
-
 /* ---- peers ---- */
-
-void broker_tell_interest(void *ctx,
-                          struct account *a,
-                          struct text subject,
-                          struct text queue,
-                          uint32_t count)
-{
-    const struct broker *b = ctx;
-    const struct interest_row row = {
-        .account = text_of(a->name), .subject = subject, .queue = queue, .count = count};
-    if (b->interest == NULL || !permissions_publish(b->o->route_permissions, subject)) return;
-    if (!text_equal(queue, ROUTER_ENGINE))
-        interest_tell(b->interest, &row);
-    else if (!b->parts.remote) /* A remote node serves no clients of other nodes either. */
-        interest_tell_bystanders(b->interest, &row);
-}
-
-static void on_leaf_row(void *ctx, const struct interest_row *row)
-{
-    const struct broker *b = ctx;
-    if (b->interest != NULL) interest_tell(b->interest, row);
-}
 
 static void on_counted(void *ctx, const struct account *a)
 {
     const struct broker *b = ctx;
-    account_conns_report(b->interest, a);
-}
-
-static void report_counts(struct broker *b)
-{
-    for (struct account *a = NULL; (a = accounts_next(b->o->accounts, a)) != NULL;)
-        account_conns_report(b->interest, a);
-}
-
-static void on_peer_wants_all(void *ctx, struct interest *i)
-{
-    struct broker *b = ctx;
-    b->interest = i; /* interest_new calls this before it returns. */
-    router_interest_each(b->router, broker_tell_interest, b);
-    leaf_peers_tell_all(b->leaf);
-    report_counts(b);
-}
-
-static void on_peer_row(void *ctx, node_id peer, const struct interest_row *row)
-{
-    struct broker *b = ctx;
-    if (row->account.bytes == 0 || row->account.bytes >= sizeof((struct account *)0)->name) return;
-    /* A peer may know accounts that a reload gives this node only later. */
-    struct account *a = accounts_add(b->o->accounts, row->account);
-    if (account_conns_take(&b->account_conns, peer, a, row)) return;
-    if (leaf_peers_row(b->leaf, peer, a, row) || !subject_valid(row->subject)) return;
-    if (!permissions_subscribe(b->o->route_permissions, row->subject, (struct text){0}, NULL))
-        return;
-    if (b->engine != NULL && text_equal(row->queue, ROUTER_ENGINE)) return; /* we have our own */
-    leaf_announce_peer(peer, a, row);
-    router_peer_interest(b->router, peer, a, row->subject, row->queue, row->count);
-}
-
-static void on_peer_forget(void *ctx, node_id peer)
-{
-    struct broker *b = ctx;
-    leaf_peers_forget(b->leaf, peer);
-    router_peer_gone(b->router, peer);
-    account_conns_forget(&b->account_conns, peer);
-    if (b->engine != NULL) engine_peer_lost(b->engine, peer);
-}
-
-static bool on_allowed(void *ctx, const struct conn *from, struct text subject, bool hears)
-{
-    (void)ctx;
-    return hears ? permissions_hear(from->permissions, subject, (struct text){0})
-                 : permissions_publish(from->permissions, subject);
-}
-
-static bool limited(const struct message *m, const struct text *queues, size_t count)
-{
-    bool engine = false;
-    for (size_t i = 0; i < count; i++)
-        engine |= router_for_engine(queues[i]);
-    return engine && (m->imported || schedule_exceeds(m, on_allowed, NULL));
+    account_conns_report(b->peers.interest, a);
 }
 
 static bool on_full(void *ctx, node_id peer)
 {
     const struct broker *b = ctx;
-    return cluster_queued(b->parts.cluster, peer, CLUSTER_DATA) > BROKER_RELAYED_BYTES;
-}
-
-/* Peers usually have the same rules, so they would refuse what this node doesn't import. */
-static bool stays_here(void *ctx, const struct message *m)
-{
-    const struct broker *b = ctx;
-    const struct permissions *p = b->o->route_permissions;
-    return !permissions_hear(p, message_route(m), (struct text){0}) ||
-           !permissions_publish(p, message_route(m));
-}
-
-static void on_relay(void *ctx,
-                     node_id peer,
-                     const struct message *m,
-                     bool plain,
-                     const struct text *queues,
-                     size_t count)
-{
-    struct broker *b = ctx;
-    /* A peer's wildcard subscription may reach further than what may be exported. */
-    if (!permissions_hear(b->o->route_permissions, message_route(m), (struct text){0})) return;
-    const struct cluster_peer *to = m->trace == NULL ? NULL : cluster_peer(b->parts.cluster, peer);
-    uint32_t hop = to == NULL ? 0 : trace_relayed(m->trace, to->name);
-    const struct relay_message relayed = {.account = text_of(m->account->name),
-                                          .subject = m->subject,
-                                          .reply = m->reply,
-                                          .deliver = m->deliver,
-                                          .header = m->header,
-                                          .body = m->body,
-                                          .owner = m->owner,
-                                          .plain = plain,
-                                          .limited = limited(m, queues, count),
-                                          .hop = (uint8_t)(hop < BROKER_HOPS_MAX ? hop : BROKER_HOPS_MAX),
-                                          .queues = queues,
-                                          .queue_count = count};
-    relay_send(b->parts.cluster, peer, &relayed);
-    if (m->from != NULL && on_full(b, peer)) conn_wait_for(m->from, peer);
-}
-
-static struct trace *
-relayed_trace(struct broker *b, const struct message *m, node_id from, uint8_t hop)
-{
-    const struct cluster_peer *peer = cluster_peer(b->parts.cluster, from);
-    struct text dest = trace_dest(m->header);
-    if (dest.bytes == 0 && m->account->links.trace_dest != NULL)
-        dest = text_of(m->account->links.trace_dest);
-    if (peer == NULL || !subject_valid_literal(dest)) return NULL;
-    const struct trace_origin origin = {.peer = peer->name, .hop = hop};
-    return trace_new(&b->tracer, m, dest, &origin);
-}
-
-static void on_relayed(void *ctx, node_id from, const struct relay_message *r)
-{
-    struct broker *b = ctx;
-    struct account *a = accounts_get(b->o->accounts, r->account);
-    struct text route = r->deliver.bytes != 0 ? r->deliver : r->subject;
-    if (a == NULL || !permissions_publish(b->o->route_permissions, route)) return;
-    struct message m = {.account = a,
-                              .subject = r->subject,
-                              .reply = r->reply,
-                              .header = r->header,
-                              .body = r->body,
-                              .owner = r->owner,
-                              .deliver = r->deliver};
-    if (r->hop != 0) m.trace = relayed_trace(b, &m, from, r->hop);
-    router_publish_local(b->router, &m, r->plain, r->queues, r->queue_count);
-    if (a->leaf != NULL) leaf_peers_relayed(b->leaf, &m, r->queues, r->queue_count);
-    for (size_t i = 0; i < r->queue_count && b->engine != NULL; i++) {
-        if (!router_for_engine(r->queues[i])) continue;
-        b->served = env_mono(b->o->env);
-        m.imported = r->limited;
-        engine_bystander(b->engine, &m, text_equal(r->queues[i], ROUTER_ENGINE_ALONE));
-    }
-    trace_release(m.trace);
+    return peers_full(&b->peers, peer);
 }
 
 void broker_peer_info(struct broker *b)
@@ -252,8 +92,18 @@ static void on_pressure(void *ctx, bool hold)
 static uint64_t on_request_info(void *ctx, const struct message *m, bool share, struct writer *w)
 {
     struct broker *b = ctx;
-    sys_request_info(b->sys, m->from, share, w);
-    return m->from->rtt_ns;
+    const struct conn *c = m->from->conn;
+    if (c != NULL) {
+        sys_request_info(b->sys, c, share, w);
+        return c->rtt_ns;
+    }
+    /* The client has disconnected while its message was held, or is another node's. */
+    struct json_out j;
+    json_out_init(&j, w, false);
+    json_out_object(&j, NULL);
+    json_out_string(&j, "acc", m->account->name);
+    json_out_object_end(&j);
+    return 0;
 }
 
 static void on_trace_server(void *ctx, struct json_out *j)
@@ -280,11 +130,15 @@ static void open_router(struct broker *b)
 {
     struct router_options ro = {.env = b->o->env,
                                 .self = b->parts.self,
-                                .interest = broker_tell_interest,
-                                .relay = b->parts.cluster != NULL ? on_relay : NULL,
-                                .stays = stays_here,
-                                .ctx = b};
+                                .interest = peers_tell_interest,
+                                .relay = b->parts.cluster != NULL ? peers_relay : NULL,
+                                .stays = peers_stays,
+                                .ctx = &b->peers};
     b->router = router_new(&ro);
+    b->ingress = (struct ingress){
+        .o = b->o, .router = b->router, .tracer = &b->tracer, .nobody = on_nobody, .ctx = b};
+    b->peers = (struct peers){
+        .o = b->o, .ingress = &b->ingress, .cluster = b->parts.cluster, .remote = b->parts.remote};
     b->tracer = (struct tracer){.env = b->o->env,
                                 .router = b->router,
                                 .server = on_trace_server,
@@ -292,6 +146,7 @@ static void open_router(struct broker *b)
                                 .ctx = b};
     const struct imports_options io = {.env = b->o->env,
                                        .router = b->router,
+                                       .ingress = &b->ingress,
                                        .self = b->parts.self,
                                        .cluster = b->o->cluster_name,
                                        .info = on_request_info,
@@ -300,17 +155,20 @@ static void open_router(struct broker *b)
     b->imports = imports_new(&io);
 }
 
-static void open_peers(struct broker *b)
+static void open_leaf(struct broker *b)
 {
-    if (b->parts.cluster == NULL) return;
-    relay_on(b->parts.cluster, on_relayed, b);
-    struct interest_options io = {.env = b->o->env,
-                                  .cluster = b->parts.cluster,
-                                  .each = on_peer_wants_all,
-                                  .row = on_peer_row,
-                                  .forget = on_peer_forget,
-                                  .ctx = b};
-    b->interest = interest_new(&io);
+    const struct leaf_parts parts = {.listener = b->listener,
+                                     .self = b->parts.self,
+                                     .tell = peers_tell_row,
+                                     .relay = peers_relay,
+                                     .ctx = &b->peers};
+    b->leaf = leaf_links_new(&parts);
+    b->peers.leaf = (struct peers_leaf){.links = b->leaf,
+                                        .tell_all = leaf_peers_tell_all,
+                                        .row = leaf_peers_row,
+                                        .interest = leaf_announce_peer,
+                                        .forget = leaf_peers_forget,
+                                        .relayed = leaf_peers_relayed};
 }
 
 static void on_account_jwt(void *ctx, struct text account)
@@ -326,7 +184,7 @@ static void on_accounts_changed(void *ctx)
     imports_apply(b->imports, b->o->accounts);
     if (b->engine != NULL) engine_accounts_again(b->engine, false);
     listener_claims_replaced(b->listener);
-    report_counts(b);
+    peers_report_counts(&b->peers);
 }
 
 static void open_resolver(struct broker *b)
@@ -364,14 +222,10 @@ static void open_engine(struct broker *b)
     eo.storage_limits = o->js_limited ? &o->js_storage_limits : NULL;
     eo.client_info = on_request_info;
     eo.pressure = on_pressure;
-    eo.crowding = shares_logged;
-    eo.suspend = conn_suspend;
-    eo.resume = conn_continue;
-    eo.allowed = on_allowed;
     eo.account_jwt = on_account_jwt;
     eo.write_replicas = on_replicas;
     eo.ctx = b;
-    b->engine = engine_new(&eo);
+    b->engine = b->peers.engine = engine_new(&eo);
     engine_start(b->engine);
 }
 
@@ -415,24 +269,20 @@ int broker_open(struct broker_options *o, const struct broker_parts *p, struct b
     struct listener_options lo = {.env = o->env,
                                   .net = o->net,
                                   .router = b->router,
+                                  .ingress = &b->ingress,
                                   .broker = o,
                                   .urls = on_urls,
                                   .client = on_client,
                                   .counted = on_counted,
-                                  .nobody = on_nobody,
                                   .full = on_full,
                                   .leaf_websocket = on_leaf_websocket,
-                                  .tracer = &b->tracer,
                                   .ctx = b};
     b->listener = listener_new(&lo);
-    account_conns_init(&b->account_conns, b->listener, p->self);
     if (o->websocket.host != NULL) b->ws = ws_new(b->listener);
     b->urls = (struct urls){.o = o, .listener = b->listener, .cluster = p->cluster};
     open_resolver(b);
-    const struct leaf_parts leaf = {
-        .listener = b->listener, .self = p->self, .tell = on_leaf_row, .relay = on_relay, .ctx = b};
-    b->leaf = leaf_links_new(&leaf);
-    open_peers(b);
+    open_leaf(b);
+    peers_open(&b->peers, b->listener, p->self);
     open_engine(b);
     const struct front_parts front = {.leaf = b->leaf,
                                       .listener = b->listener,
@@ -543,7 +393,7 @@ void broker_reload(struct broker *b)
     leaf_reload(b->leaf);
     front_reload(b->front);
     listener_reload(b->listener);
-    report_counts(b);
+    peers_report_counts(&b->peers);
     vitals_reloaded(b->monitor.vitals);
     if (b->parts.cluster != NULL) route_gate_recheck(b->parts.cluster);
 }

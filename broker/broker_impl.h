@@ -2,12 +2,12 @@
 #pragma once
 
 #include "broker/broker.h"
-#include "broker/client/account_conns.h"
 #include "broker/client/strangers.h"
 #include "broker/core/trace.h"
 #include "broker/cut_off.h"
 #include "broker/lame_duck.h"
 #include "broker/monitor/monitor.h"
+#include "broker/peers/peers.h"
 #include "broker/urls.h"
 
 struct broker {
@@ -15,14 +15,14 @@ struct broker {
     struct broker_parts parts;
     struct router *router;
     struct tracer tracer;
+    struct ingress ingress;
     struct imports *imports;
     struct listener *listener;
     struct leaf *leaf;
     struct front *front;
     struct engine *engine;
     struct resolver *resolver; /* NULL: accounts come only from the config. */
-    struct interest *interest;
-    struct account_conns account_conns;
+    struct peers peers;
     struct monitor monitor;
     struct http *http, *https;
     struct ws *ws; /* NULL: off */
@@ -35,15 +35,6 @@ struct broker {
     struct cut_off cut_off;
     struct env_timer quiet_timer;
     struct mono quiet_end, quiet_seen; /* the deadline; the step before */
-    struct mono
-        served; /* a bystander's client, last, or one that may not have heard yet that we stop */
     void (*close_done)(void *ctx);
     void *close_ctx;
 };
-
-/* Sends a change of this node's interest to the peers; ctx is the broker. */
-void broker_tell_interest(void *ctx,
-                          struct account *a,
-                          struct text subject,
-                          struct text queue,
-                          uint32_t count);

@@ -13,7 +13,6 @@
 #include "broker/leaf/leaf.h"
 #include "broker/monitor/http.h"
 #include "broker/monitor/sys.h"
-#include "cluster/relay.h"
 
 /* A stop closes a client once it was quiet for so long: longer than a commit takes, so whatever it
  * asked for is answered; longer still, while something of this node waits for the next leader. Who
@@ -37,10 +36,7 @@ static void broker_closed(struct env_defer *d)
     imports_free(b->imports);
     if (b->engine != NULL) engine_free(b->engine);
     monitor_stop(&b->monitor);
-    if (b->parts.cluster != NULL) relay_on(b->parts.cluster, NULL, NULL);
-    interest_free(b->interest);
-    b->interest = NULL;
-    account_conns_close(&b->account_conns);
+    peers_close(&b->peers);
     ws_free(b->ws);
     listener_free(b->listener);
     resolver_free(b->resolver);
@@ -85,7 +81,7 @@ static void quiet_step(struct env_timer *t)
     uint64_t quiet = waiting ? BROKER_QUIET_WAITING_NS : BROKER_QUIET_NS;
     if (b->engine == NULL) quiet = 0; /* it keeps nothing, so it owes no answer */
     bool due = late || quiet_look(b, now, quiet);
-    bool serves = now - b->served.ns < BROKER_QUIET_WAITING_NS;
+    bool serves = now - b->peers.bystander.served.ns < BROKER_QUIET_WAITING_NS;
     uint64_t end = b->quiet_end.ns + (due ? BROKER_QUIET_ASKED_NS : 0);
     if ((l->conn_count == 0 && !serves) || now >= end) {
         listener_close(l, on_empty, b);
@@ -120,27 +116,10 @@ static void close_next_port(void *ctx)
     ws_close(b->ws, ws_gone, b);
 }
 
-static void
-on_withdrawn(void *ctx, struct account *a, struct text subject, struct text queue, uint32_t count)
-{
-    (void)count;
-    if (text_equal(queue, ROUTER_ENGINE)) broker_tell_interest(ctx, a, subject, queue, 0);
-}
-
-/* Bystanders turn to another engine while this one still answers what is on its way. */
-static void withdraw_engine(struct broker *b)
-{
-    struct cluster_peer *p = NULL;
-    router_interest_each(b->router, on_withdrawn, b);
-    interest_flush(b->interest);
-    while (b->parts.cluster != NULL && (p = cluster_peer_next(b->parts.cluster, p)) != NULL) {
-        if (p->up && p->bystander) b->served = env_mono(b->o->env);
-    }
-}
-
 void broker_close(struct broker *b, void (*done)(void *ctx), void *ctx)
 {
-    withdraw_engine(b);
+    /* Bystanders turn to another engine while this one still answers what is on its way. */
+    peers_withdraw_engine(&b->peers);
     b->closed.cb = broker_closed;
     b->close_done = done;
     b->close_ctx = ctx;

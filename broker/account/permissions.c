@@ -12,6 +12,13 @@ struct permissions *permissions_new(void)
     return p;
 }
 
+const struct permissions *permissions_none(void)
+{
+    static const struct permissions none = {
+        .lists = {[PERMISSIONS_PUB_ALLOW].given = true, [PERMISSIONS_SUB_ALLOW].given = true}};
+    return &none;
+}
+
 void permissions_free(struct permissions *p)
 {
     if (p == NULL) return;

@@ -36,6 +36,8 @@ struct permissions {
 };
 
 struct permissions *permissions_new(void);
+/* Returns rights that allow no subject. They deny none by name. */
+const struct permissions *permissions_none(void);
 /* Returns an equal one that the caller owns. For NULL it allows everything. */
 struct permissions *permissions_copy(const struct permissions *p);
 void permissions_free(struct permissions *p); /* NULL is harmless */

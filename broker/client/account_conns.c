@@ -1,7 +1,6 @@
 /* account_conns.c - see account_conns.h. */
 #include "broker/client/account_conns.h"
 
-#define COUNT_SUBJECT TEXT(" connections")
 /* A client that moves between two nodes may be counted twice for a moment by a third. */
 #define TRIM_DELAY_NS (500 * NS_PER_MS)
 
@@ -50,8 +49,9 @@ uint64_t account_conns_total(const struct account *a)
 void account_conns_report(struct interest *i, const struct account *a)
 {
     if (i == NULL || a->max_conns < 0) return;
-    const struct interest_row row = {
-        .account = text_of(a->name), .subject = COUNT_SUBJECT, .count = (uint32_t)a->conns};
+    const struct interest_row row = {.account = text_of(a->name),
+                                     .subject = TEXT(ACCOUNT_CONNS_ROW),
+                                     .count = (uint32_t)a->conns};
     interest_tell(i, &row);
 }
 
@@ -63,22 +63,17 @@ static struct account_peer *peer_find(const struct account *a, node_id peer)
     return NULL;
 }
 
-bool account_conns_take(struct account_conns *c,
-                        node_id peer,
-                        struct account *a,
-                        const struct interest_row *row)
+void account_conns_take(struct account_conns *c, node_id peer, struct account *a, uint32_t count)
 {
-    if (!text_equal(row->subject, COUNT_SUBJECT)) return false;
     struct account_peer *p = peer_find(a, peer);
     if (p == NULL) {
         a->peers = check_realloc(a->peers, (a->peer_count + 1) * sizeof *a->peers);
         p = &a->peers[a->peer_count++];
     }
-    *p = (struct account_peer){.id = peer, .conns = row->count};
+    *p = (struct account_peer){.id = peer, .conns = count};
     if (is_over_limit(a) && !wheel_pending(&c->trim)) {
         wheel_start_in(c->listener->wheel, &c->trim, TRIM_DELAY_NS);
     }
-    return true;
 }
 
 void account_conns_forget(struct account_conns *c, node_id peer)

@@ -11,6 +11,8 @@
 #include "broker/client/listener.h"
 #include "cluster/interest.h"
 
+#define ACCOUNT_CONNS_ROW " connections" /* The subject of those rows. */
+
 struct account_conns {
     struct listener *listener;
     node_id self;
@@ -23,9 +25,6 @@ void account_conns_close(struct account_conns *c);
 uint64_t account_conns_total(const struct account *a);
 /* Reports this node's count to the peers, if the account has a limit. i may be NULL. */
 void account_conns_report(struct interest *i, const struct account *a);
-/* Takes a peer's row if it is a count. */
-bool account_conns_take(struct account_conns *c,
-                        node_id peer,
-                        struct account *a,
-                        const struct interest_row *row);
+/* Takes the count of a peer's row. */
+void account_conns_take(struct account_conns *c, node_id peer, struct account *a, uint32_t count);
 void account_conns_forget(struct account_conns *c, node_id peer);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/client/conn_sender.h"
 #include "broker/core/refusals.h"
 #include "cluster/net/sock_proxy.h"
 #include "cluster/net/sock_tls.h"
@@ -219,8 +220,6 @@ static void conn_close(struct conn *c)
     wheel_stop(&c->expiry);
     list_remove(&c->in_flush);
     conn_drop_input(c);
-    if (c->holder != NULL) *c->holder = NULL;
-    c->holder = NULL;
     if (c->sock == NULL) return;
     if (c->websocket) sock_ws_status(c->sock, reasons[c->reason].ws_status);
     c->sock->ops->close(c->sock);
@@ -351,8 +350,7 @@ void conn_free(struct conn *c)
     outq_free(&c->out);
     slice_release(&c->rest);
     map_free(&c->by_sid);
-    reply_grants_free(c->grants);
-    permissions_free(c->without_backup);
+    sender_close(c->sender);
     if (c->auth.identity.claims != c->identity.claims) claims_user_free(c->auth.identity.claims);
     claims_user_free(c->identity.claims);
     conn_cookies_free(c->cookies);
@@ -466,13 +464,18 @@ static struct text sub_sid(const void *value)
     return ((const struct conn_sub *)value)->sid;
 }
 
-static struct conn *conn_new(struct listener *l, struct sock *s)
+static struct conn *conn_new(struct listener *l, struct sock *s, const struct conn_kind *kind)
 {
     struct conn *c = check_alloc(sizeof *c);
     const struct broker_options *o = l->o.broker;
     c->listener = l;
     c->state = CONN_NEW;
+    c->kind = kind;
     c->cid = ++l->cid_last;
+    c->sender = kind == NULL ? sender_new(SENDER_CLIENT, &conn_sender_client, c)
+                             : sender_new(SENDER_LEAF, kind->sender, c);
+    c->sender->conn = c;
+    c->sender->id = c->cid;
     c->verbose = c->pedantic = c->echo = true;
     c->limits = (struct parser_limits){.control_line_bytes = o->max_control_line,
                                        .connect_line_bytes = broker_connect_line_bytes(o),
@@ -532,8 +535,7 @@ void conn_expect_proxy(struct conn *c)
 
 struct conn *conn_new_link(struct listener *l, struct sock *s, const struct conn_kind *kind)
 {
-    struct conn *c = conn_new(l, s);
-    c->kind = kind;
+    struct conn *c = conn_new(l, s, kind);
     c->verbose = c->pedantic = false;
     c->auth.type = CLAIMS_LEAFNODE;
     l->link_count++;
@@ -568,14 +570,14 @@ void conn_start(struct conn *c, bool websocket)
 
 void conn_accept(struct listener *l, struct sock *s)
 {
-    struct conn *c = conn_new(l, s);
+    struct conn *c = conn_new(l, s, NULL);
     if (l->o.broker->proxy_protocol) conn_expect_proxy(c);
     conn_start(c, false);
 }
 
 void conn_accept_ws(struct listener *l, struct sock *s, struct conn_cookies *cookies)
 {
-    struct conn *c = conn_new(l, s);
+    struct conn *c = conn_new(l, s, NULL);
     c->cookies = cookies;
     conn_start(c, true);
 }

@@ -6,7 +6,6 @@
  *   any -> ENDING (the last words are on their way) -> CLOSED (the socket is closing) */
 #pragma once
 
-#include "broker/account/reply_grants.h"
 #include "broker/client/listener.h"
 #include "broker/client/outq.h"
 #include "broker/client/parser.h"
@@ -23,7 +22,7 @@ enum conn_pause {
     CONN_PAUSE_TIME = 1,      /* The scheduler's deadline has passed. */
     CONN_PAUSE_STALL = 2,     /* Its messages filled the queue of a subscriber or of a peer. */
     CONN_PAUSE_HELD = 4,      /* Too many commands wait for the Raft log; see listener_hold. */
-    CONN_PAUSE_SUSPENDED = 8, /* See conn_suspend. */
+    CONN_PAUSE_SENDER = 8,    /* See sender_pause. */
     CONN_PAUSE_LOGIN = 16,    /* Its password is being hashed, or its refusal is delayed. */
     CONN_PAUSE_RATE = 32,     /* It is over a rate limit, or waits for a slowed leaf link. */
 };
@@ -43,6 +42,7 @@ struct conn_cookies {
 
 /* What a leaf link does differently from a client (broker/leaf/leaf_link.c). */
 struct conn_kind {
+    const struct sender_ops *sender;
     enum parser_result (*parse)(struct conn *c, struct text in, struct parser_op *op);
     void (*op)(struct conn *c, const struct parser_op *op, struct slice owner);
     void (*info)(struct conn *c, struct writer *w); /* Writes the INFO line. */
@@ -69,7 +69,6 @@ struct conn {
     struct text parsed; /* from the operation that is being done on; NULL: none is */
     bool stalled; /* it filled somebody's queue in this turn */
     node_id full; /* that of a peer, which must get emptier before it is read on; 0: none */
-    struct conn **holder; /* See conn_suspend; NULL if it is not suspended. */
     uint64_t crowd_round, crowd_bytes; /* What it added in that round of shares.h. */
     size_t logged_bytes;               /* Of its last message for the log. */
     struct mono slowed;                /* A leaf link: the hub reads it slowly until then. */
@@ -84,13 +83,12 @@ struct conn {
     struct wheel_entry expiry;   /* of its credentials */
     /* who */
     struct account *account; /* NULL: not known yet */
-    const struct permissions *permissions;
-    struct permissions *without_backup; /* Owns `permissions` if backup_right.h has narrowed them. */
+    struct sender *sender;   /* The origin of its messages. It has the rights. */
+    bool without_backup;     /* backup_right.h has narrowed those rights. */
     struct auth_identity identity; /* that it logged in as */
     struct auth_request auth;
     char nonce[AUTH_NONCE_ROOM]; /* that it may sign; "": none */
-    struct reply_grants *grants; /* with allow_responses */
-    bool verbose, pedantic, echo, headers, no_responders;
+    bool verbose, pedantic, echo, headers;
     bool connected;      /* a CONNECT was accepted */
     bool greeted;        /* and answered by the first PONG and an INFO: may get others */
     bool leaves;         /* it was told to: as from a lame duck */
@@ -139,10 +137,6 @@ void conn_end(struct conn *c, enum proto_error error, enum close_reason reason);
 /* All that is pending goes to the kernel, as far as it takes it. */
 void conn_flush(struct conn *c);
 void conn_send_info(struct conn *c);
-/* Stops reading from *holder after the current operation, until conn_continue. If the connection
- * closes meanwhile, *holder becomes NULL. Returns false if it is suspended already, or ends. */
-bool conn_suspend(struct conn **holder);
-void conn_continue(struct conn *c);
 /* -ERR '<text>', the connection goes on. */
 void conn_error(struct conn *c, const char *text);
 /* An error line in the log about this client; too many in one second are only counted. */
@@ -195,7 +189,6 @@ enum close_reason conn_tls_failed(struct conn *c, struct sock *s, int rc);
 
 /* ---- conn_ops.c: what each operation does ---- */
 void conn_op(struct conn *c, const struct parser_op *op, struct slice owner);
-void conn_count_in(struct conn *c, size_t bytes);
 /* Pauses a connection that has just published, if JetStream's proposals are over budget. */
 void conn_published(struct conn *c);
 /* ---- conn_login.c: CONNECT ---- */
@@ -229,5 +222,5 @@ bool conn_has_space(struct conn *c, const struct message *m);
 void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m);
 size_t conn_payload_room(const struct conn *c, const struct message *m);
 void conn_overrun(struct conn *c); /* more waits for it than may */
-/* Nobody heard a request: its sender gets a 503, if it can take one (1.9). */
-void conn_subs_no_responders(struct conn *c, const struct message *m);
+/* Delivers a message to one of the connection's own subscriptions that match, if it has any. */
+void conn_subs_answer(struct conn *c, const struct message *m);

@@ -211,21 +211,6 @@ void conn_drop_input(struct conn *c)
     c->paused = 0;
 }
 
-bool conn_suspend(struct conn **holder)
-{
-    struct conn *c = *holder;
-    if (c->holder != NULL || c->state >= CONN_ENDING) return false;
-    c->holder = holder;
-    c->paused |= CONN_PAUSE_SUSPENDED;
-    return true;
-}
-
-void conn_continue(struct conn *c)
-{
-    c->holder = NULL;
-    conn_resume(c, CONN_PAUSE_SUSPENDED);
-}
-
 /* What the client has sent still counts, but its share of messages must go to others. */
 static bool on_broken(struct sock *s)
 {

@@ -103,9 +103,10 @@ void conn_login_count(struct conn *c, bool add)
 
 static void set_rights(struct conn *c, const struct auth_identity *who)
 {
-    permissions_free(c->without_backup);
-    c->without_backup = backup_right_withhold(c->listener->o.broker, who);
-    c->permissions = c->without_backup != NULL ? c->without_backup : who->permissions;
+    struct permissions *narrowed = backup_right_withhold(c->listener->o.broker, who);
+    sender_login(c->sender, who->account, narrowed != NULL ? narrowed : who->permissions);
+    c->without_backup = narrowed != NULL;
+    permissions_free(narrowed);
     c->limits.payload_bytes =
         conn_limit(c->listener->o.broker->max_payload, who->max_payload, who->account->max_payload);
 }
@@ -132,11 +133,6 @@ static void conn_become(struct conn *c, const struct auth_identity *who)
     if (joins) conn_login_count(c, true);
     c->connected = true;
     c->limits.auth_pending = false;
-    bool responses = c->permissions != NULL && c->permissions->responses;
-    if (responses && c->grants == NULL) c->grants = reply_grants_new();
-    if (responses) return;
-    reply_grants_free(c->grants); /* of somebody else, or of before the reload */
-    c->grants = NULL;
 }
 
 static bool account_full(const struct conn *c, const struct auth_identity *who)
@@ -222,7 +218,7 @@ static bool conn_options(struct conn *c, const struct connect_options *o)
     c->pedantic = o->pedantic;
     c->echo = o->echo;
     c->headers = o->headers && !c->listener->o.broker->no_headers;
-    c->no_responders = o->no_responders;
+    c->sender->no_responders = o->no_responders;
     c->protocol = o->protocol;
     c->limits.headers = c->headers;
     text_keep(&c->name, o->name);

@@ -9,7 +9,6 @@
 #include "broker/client/conn.h"
 #include "broker/core/refusals.h"
 #include "broker/core/trace.h"
-#include "store/base/limits.h"
 #include "store/base/logger.h"
 
 #define SUB_WORK 4      /* Of adding or dropping a subscription. */
@@ -154,12 +153,13 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
     put_payload(c, to, m);
     conn_count_out(c, m->header.bytes + m->body.bytes);
     uint64_t pending_max = c->listener->o.broker->max_pending;
-    if (c->out.bytes > pending_max / 4 * 3 && m->from != NULL && m->from != c)
-        m->from->stalled = true;
+    if (c->out.bytes > pending_max / 4 * 3 && sender_conn(m->from) != c)
+        sender_stall(m->from, 0);
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
-    if (c->grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
-        (c->without_backup == NULL || !backup_right_covers(m->reply))) {
-        reply_grants_add(c->grants, m->reply, c->permissions, env_mono(c->listener->o.env));
+    struct reply_grants *grants = c->sender->grants;
+    if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
+        (!c->without_backup || !backup_right_covers(m->reply))) {
+        reply_grants_add(grants, m->reply, c->sender->rights, env_mono(c->listener->o.env));
     }
 }
 
@@ -168,14 +168,14 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     struct conn_sub *s = CONTAINER_OF(sub, struct conn_sub, sub);
     struct conn *c = sub->conn;
     if (c->state >= CONN_ENDING) return false;
-    if (!c->echo && m->from == c) {
+    if (!c->echo && m->from == c->sender) {
         trace_delivered(m->trace, sub, "Not delivered because of no echo");
         return false;
     }
     if (c->moving && router_for_inbox(m)) return false;
     /* A consumer could otherwise bring a stored, forged request to a callout service. */
     if (text_equal(m->deliver, TEXT(CALLOUT_SUBJECT))) return false;
-    if (s->filtered && !permissions_deliver(c->permissions, message_route(m), sub->queue)) {
+    if (s->filtered && !permissions_deliver(c->sender->rights, message_route(m), sub->queue)) {
         trace_delivered(m->trace, sub, "Not delivered because subscription denies this subject");
         return false;
     }
@@ -193,18 +193,12 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     return true;
 }
 
-void conn_subs_no_responders(struct conn *c, const struct message *m)
+void conn_subs_answer(struct conn *c, const struct message *m)
 {
-    char header[LIMIT_SUBJECT_BYTES + 64];
-    if (!c->no_responders || !c->headers || m->reply.bytes == 0) return;
-    struct sub *s = router_sub_of(c->listener->o.router, c, c->account, m->reply);
-    if (s == NULL) return;
-    int shown = m->subject.bytes > LIMIT_SUBJECT_BYTES ? 0 : (int)m->subject.bytes;
-    int bytes = snprintf(header, sizeof header, "NATS/1.0 503\r\nNats-Subject: %.*s\r\n\r\n", shown,
-                         m->subject.at);
-    const struct message answer = {
-        .account = s->account, .subject = m->reply, .header = {header, (size_t)bytes}};
-    (void)sub_deliver(s, &answer);
+    struct sub *s = router_sub_of(c->listener->o.router, c, c->account, m->subject);
+    struct message own = *m;
+    own.answer = false; /* Lame duck mode would withhold it for another node, which never has it. */
+    if (s != NULL) (void)sub_deliver(s, &own);
 }
 
 /* ---- SUB and UNSUB ---- */
@@ -262,7 +256,7 @@ void conn_subs_add(struct conn *c, const struct parser_op *op)
         return;
     }
     if (too_deep(c, op->subject)) return;
-    if (!permissions_subscribe(c->permissions, op->subject, op->queue, &filtered) ||
+    if (!permissions_subscribe(c->sender->rights, op->subject, op->queue, &filtered) ||
         text_equal(op->queue, TEXT("_sys_"))) {
         error_denied(c, op->subject, op->queue);
         return;
@@ -301,7 +295,7 @@ void conn_subs_recheck(struct conn *c)
             sub_drop(c, s);
             continue;
         }
-        if (permissions_subscribe(c->permissions, s->sub.subject, s->sub.queue, &s->filtered))
+        if (permissions_subscribe(c->sender->rights, s->sub.subject, s->sub.queue, &s->filtered))
             continue;
         char text[CONN_ERROR_BYTES];
         (void)snprintf(text, sizeof text, VIOLATION " (sid \"%.*s\")", CONN_SHOWN(s->sub.subject),

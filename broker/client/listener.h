@@ -9,6 +9,7 @@
 #include "broker/broker.h"
 #include "broker/client/proto_errors.h"
 #include "broker/client/shares.h"
+#include "broker/core/ingress.h"
 #include "store/base/scheduler.h"
 #include "store/base/wheel.h"
 #include "store/base/writer.h"
@@ -17,6 +18,7 @@ struct listener_options {
     struct env *env;
     struct net *net;
     struct router *router;
+    const struct ingress *ingress;
     const struct broker_options *broker;
     /* connect_urls for that kind of client as a JSON array, or "" when there are none; valid for the call. */
     struct text (*urls)(void *ctx, bool websocket);
@@ -24,14 +26,10 @@ struct listener_options {
     void (*client)(void *ctx, const struct conn *c, bool connected);
     /* The account's number of connections has changed. May be NULL. */
     void (*counted)(void *ctx, const struct account *a);
-    /* Nobody took a message with a reply subject. True: somebody else answers it later. NULL: no.
-     */
-    bool (*nobody)(void *ctx, const struct message *m);
     /* Does so much wait to be sent to that peer that who publishes to it waits, too? NULL: never. */
     bool (*full)(void *ctx, node_id peer);
     /* Takes over a WebSocket that asked for /leafnode. */
     void (*leaf_websocket)(void *ctx, struct sock *s);
-    const struct tracer *tracer; /* NULL: messages aren't followed */
     void *ctx;
 };
 

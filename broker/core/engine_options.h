@@ -7,9 +7,6 @@
 #include "store/base/writer.h"
 #include "store/state/state.h"
 
-/* May this client publish there (or, hears, subscribe)? */
-typedef bool engine_allowed(void *ctx, const struct conn *from, struct text subject, bool hears);
-
 struct engine_options {
     struct env *env;
     struct router *router;
@@ -28,15 +25,8 @@ struct engine_options {
         int64_t ack_pending, request_batch, duplicates_ns; /* of consumers and streams; 0: none */
         int64_t default_consumers; /* for a stream where it and its account set no limit; 0: none */
     } limits;
-    /* Hold all publishers back (true), or let all go, also those that `crowding` has held. */
+    /* Hold all publishers back (true), or let all go, also those that sender_logged has held. */
     void (*pressure)(void *ctx, bool hold);
-    /* The client adds so many bytes to the queue for the log. It may be held if that is crowded. */
-    void (*crowding)(struct conn *from, size_t bytes, uint64_t window, bool crowded);
-    /* Stop and continue reading from one client, as conn_suspend and conn_continue. May be NULL. */
-    bool (*suspend)(struct conn **holder);
-    void (*resume)(struct conn *from);
-    /* Asked of subjects that a message names beside its own. NULL: anybody may. */
-    engine_allowed *allowed;
     /* Apply has stored or deleted the JWT of an account. May be NULL. */
     void (*account_jwt)(void *ctx, struct text account);
     /* Writes the array "replicas" of a stream's or consumer's info. NULL: it is left out. */

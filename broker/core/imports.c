@@ -211,11 +211,11 @@ static void message_reroute(struct message *m, struct text to)
 }
 
 /* Everything between two accounts goes through here: never round in circles. */
-static size_t pass(struct imports *i, const struct message *m)
+static size_t pass(struct imports *i, const struct message *m, enum ingress_import kind)
 {
     if (i->depth >= IMPORTS_DEPTH_MAX) return 0;
     i->depth++;
-    size_t delivered = router_publish(i->o.router, m);
+    size_t delivered = ingress_import(i->o.ingress, m, kind);
     i->depth--;
     return delivered;
 }
@@ -296,7 +296,7 @@ static bool service_deliver(struct sub *s, const struct message *m)
         out.reply = answer_subject(a, reply);
     }
     im->entered = im->target == s->account;
-    size_t delivered = pass(im->imports, &out);
+    size_t delivered = pass(im->imports, &out, INGRESS_REQUEST);
     im->entered = false;
     slice_release(&told);
     bool batched = out.fast != NULL && out.fast->taken;
@@ -322,7 +322,7 @@ static bool stream_deliver(struct sub *s, const struct message *m)
     message_reroute(&out, to);
     trace_moved(m->trace, "se", im->target, (struct text){0}, to);
     if (!trace_goes_on(im, &out)) return true;
-    return pass(im->imports, &out) != 0;
+    return pass(im->imports, &out, INGRESS_STREAM) != 0;
 }
 
 /* An answer may itself ask for one: its reply subject is hidden in the same way. */
@@ -354,7 +354,7 @@ static bool answer_deliver(struct sub *s, const struct message *m)
                                     .key = a->import_key};
         out.reply = answer_subject(answer_new(ia->imports, &back, m->reply), reply);
         a = answer_find(ia, message_route(m)); /* the oldest had to go: was it this one? */
-        if (a == NULL) return pass(ia->imports, &out) != 0;
+        if (a == NULL) return pass(ia->imports, &out, INGRESS_ANSWER) != 0;
     }
     /* A consumer's empty message has a reply subject, and does not end the pull. */
     bool last = a->response == RESPONSE_SINGLE ||
@@ -364,7 +364,7 @@ static bool answer_deliver(struct sub *s, const struct message *m)
     } else {
         answer_arm(a);
     }
-    return pass(ia->imports, &out) != 0;
+    return pass(ia->imports, &out, INGRESS_ANSWER) != 0;
 }
 
 /* ---- who listens behind an import ---- */

@@ -13,7 +13,7 @@
  * Thread: loop. Source: NATS accounts; broker/account/exports.h. */
 #pragma once
 
-#include "broker/core/router.h"
+#include "broker/core/ingress.h"
 #include "store/base/env.h"
 
 #define IMPORTS_REPLIES_MAX (1u << 18)     /* of an account that aren't answered yet: 60 MB */
@@ -24,6 +24,7 @@ struct writer;
 struct imports_options {
     struct env *env;
     struct router *router;
+    const struct ingress *ingress;
     node_id self;
     const char *cluster; /* NULL: none; mappings may be for it alone */
     /* Who asks, as a JSON object, for the header Nats-Request-Info; share: all that may be told.

@@ -13,6 +13,7 @@ struct router;
 struct conn; /* broker/client/conn.h */
 struct env;
 struct front_request;
+struct sender; /* sender.h */
 
 /* A fast batch's reply subject carries the batch's state, so a stream needs the original one. */
 struct fast_origin {
@@ -28,7 +29,7 @@ struct message {
     struct text subject, reply;
     struct text header, body;
     struct slice owner;
-    struct conn *from;     /* publishing connection; NULL: inside */
+    struct sender *from;   /* Its origin, also after an import; NULL: this node itself. */
     struct trace *trace;   /* core/trace.h; NULL: nobody follows it */
     struct fast_origin *fast; /* Set if an import has mapped the reply subject of a fast batch. */
     struct front_request *request; /* Set if a front sent it (js/common/front_request.h). */

@@ -24,7 +24,7 @@ struct queued {
 /* A client that is not read until the queue has space. */
 struct held_client {
     struct list_node node;
-    struct conn *conn; /* NULL once it has closed. */
+    struct sender *sender;
 };
 
 static struct queued *queued_new(const struct leaf_message *lm)
@@ -113,7 +113,7 @@ static void release_clients(struct front_queue *q)
 {
     while (q->bytes <= FRONT_QUEUE_BYTES / 2 && !list_empty(&q->held)) {
         struct held_client *h = CONTAINER_OF(list_pop_front(&q->held), struct held_client, node);
-        if (h->conn != NULL) conn_continue(h->conn);
+        sender_resume(h->sender);
         free(h);
     }
 }
@@ -130,14 +130,10 @@ void front_queue_add(struct front_queue *q, const struct leaf_message *lm, bool 
     q->bytes += r->bytes;
     if (q->unsent == &q->requests.head) q->unsent = &r->node;
     send_more(q);
-    if (q->bytes <= FRONT_QUEUE_BYTES || lm->m.from == NULL) return;
+    if (q->bytes <= FRONT_QUEUE_BYTES || !sender_pause(lm->m.from)) return;
     struct held_client *h = check_alloc(sizeof *h);
-    h->conn = lm->m.from;
-    if (conn_suspend(&h->conn)) {
-        list_push_back(&q->held, &h->node);
-    } else {
-        free(h);
-    }
+    h->sender = lm->m.from;
+    list_push_back(&q->held, &h->node);
 }
 
 void front_queue_attach(struct front_queue *q, struct leaf_link *link)

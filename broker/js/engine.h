@@ -25,9 +25,6 @@ void engine_peer_up(struct engine *e);
 void engine_peer_lost(struct engine *e, node_id peer);
 /* After a reload: accounts may be new, and have other limits. */
 void engine_accounts_again(struct engine *e, bool all); /* Without `all`: see claims_replaced. */
-/* A message of a client of a node without JetStream, for the engine (bystander.c). alone: nobody else
- * got it, so the client hears when the engine has no use for it either. */
-void engine_bystander(struct engine *e, const struct message *m, bool alone);
 /* This node will stop: tells clients whose pull requests end with it, since no other node has their
  * consumer. Before connections are closed. */
 void engine_stopping(struct engine *e);

@@ -60,8 +60,8 @@ const struct list *leaf_links(const struct leaf *l);
 
 /* Sends the rows of this node's links, for a peer that has just connected. */
 void leaf_peers_tell_all(struct leaf *l);
-/* Takes a peer's row if it describes a link, and returns whether it did. */
-bool leaf_peers_row(struct leaf *l,
+/* Takes a peer's row about a link, its addresses for links, or its engine. */
+void leaf_peers_row(struct leaf *l,
                     node_id peer,
                     struct account *a,
                     const struct interest_row *row);

@@ -165,7 +165,7 @@ void leaf_handshake_write_info(struct conn *c, struct writer *w)
     if (c->connected && !c->greeted) {
         json_out_bool(&j, "connect_info", true);
         if (c->account->system) json_out_bool(&j, "acc_is_sys", true);
-        write_permissions(&j, c->permissions);
+        write_permissions(&j, c->sender->rights);
     }
     json_out_object_end(&j);
     writer_put(w, "\r\n", 2);
@@ -252,7 +252,7 @@ static uint64_t rights_digest(const struct conn *c)
 {
     struct json_out j;
     json_out_begin(&j);
-    write_permissions(&j, c->permissions);
+    write_permissions(&j, c->sender->rights);
     uint64_t digest = map_hash(0, json_out_all(&j));
     json_out_free(&j);
     return digest;
@@ -270,7 +270,7 @@ void leaf_handshake_admitted(struct conn *c)
     if (refuse(link, joins_raft_group(link, c->account->system))) return;
     link->rights = rights_digest(c);
     link->passes_js = (link->passes_js || passes_by_config(link)) && !c->account->system;
-    c->no_responders = c->headers;
+    c->sender->no_responders = c->headers;
     conn_send_info(c);
     c->greeted = true;
     leaf_link_up(link);
@@ -381,7 +381,7 @@ static void take_first_info(struct leaf_link *link, const struct greeting *g, bo
     }
     link->informed = true;
     keep_names(link, g, g->server_name);
-    c->headers = c->no_responders = g->headers && !link->leaf->o->no_headers;
+    c->headers = c->sender->no_responders = g->headers && !link->leaf->o->no_headers;
     leaf_dial_informed(link, NULL, 0);
     link->standby = link->remote->all;
     link->passes_js = uses_hub_jetstream(link);

@@ -176,6 +176,7 @@ void leaf_announce_step(struct scheduler_task *task, struct list_node *item);
 #define LEAF_SLOW TEXT("SLOW") /* An EXT word; its payload is a number of milliseconds. */
 /* Offers a permitted message to the extension, or writes it. False: it was dropped. */
 bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm);
+extern const struct sender_ops leaf_messages_sender;
 void leaf_messages_received(struct leaf_link *link, const struct parser_op *op, struct slice owner);
 
 /* ---- leaf_rules.c ---- */
@@ -186,7 +187,8 @@ void leaf_rules_link_site(struct leaf_link *link);
 bool leaf_rules_may_leave(const struct leaf_account *la, struct text subject);
 /* Returns whether JetStream would execute a message on this subject, in any domain. */
 bool leaf_rules_is_request(struct text subject);
-bool leaf_rules_may_receive(struct leaf_link *link, struct text subject);
+/* Applies the link's own rules. The ingress checks the rights of its login. */
+bool leaf_rules_may_receive(const struct leaf_link *link, struct text subject);
 bool leaf_rules_may_announce(const struct leaf_link *link, struct text subject, struct text queue);
 bool leaf_rules_may_listen(const struct leaf_link *link, struct text subject);
 /* Each returns the subject unchanged, or a changed one in `room` of LEAF_ACK_BYTES. */

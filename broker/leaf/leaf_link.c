@@ -158,6 +158,9 @@ static void link_open_path(struct leaf_link *link, struct leaf_account *la)
                                           .passes_js = link->passes_js,
                                           .accepted = !link->dialled};
     link->path = leaf_path_add(la, &description);
+    link->conn->sender->kind = link->dialled     ? SENDER_DIALLED
+                               : link->passes_js ? SENDER_FRONT
+                                                 : SENDER_LEAF;
     leaf_rules_link_site(link);
     leaf_peers_tell_path(link->path, true);
 }
@@ -310,7 +313,8 @@ static enum parser_result on_parse(struct conn *c, struct text in, struct parser
 
 struct leaf_link *leaf_link_new(struct leaf *l, struct sock *s)
 {
-    static const struct conn_kind kind = {.parse = on_parse,
+    static const struct conn_kind kind = {.sender = &leaf_messages_sender,
+                                          .parse = on_parse,
                                           .op = on_op,
                                           .info = leaf_handshake_write_info,
                                           .admitted = leaf_handshake_admitted,

@@ -9,8 +9,7 @@
  * under its deliver subject, with `@` and the stored subject appended to its reply subject. */
 #include <stdio.h>
 
-#include "broker/core/mappings.h"
-#include "broker/core/request_info.h"
+#include "broker/client/conn_sender.h"
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
 #include "store/base/bug.h"
@@ -109,7 +108,8 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
 
 bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm)
 {
-    if (lm->m.from != NULL) shares_wait_for(lm->m.from, link->conn);
+    struct conn *from = sender_conn(lm->m.from);
+    if (from != NULL) shares_wait_for(from, link->conn);
     return (link->extension != NULL && link->hooks->outgoing(link, lm)) ||
            leaf_send_message(link, lm);
 }
@@ -129,19 +129,28 @@ void leaf_send_extension(struct leaf_link *link, struct text words, struct text 
 
 /* ---- in ---- */
 
-static void answer_nobody(struct leaf_link *link, const struct message *m)
+static void on_arrived(struct sender *s, const struct message *m, const char *refusal)
 {
-    const struct listener_options *o = &link->conn->listener->o;
-    char header[LIMIT_SUBJECT_BYTES + 64];
-    if (o->nobody != NULL && o->nobody(o->ctx, m)) return;
-    if (leaf_rules_is_request(m->reply)) return; /* The other side would carry the 503 out. */
-    (void)snprintf(header, sizeof header, "NATS/1.0 503\r\nNats-Subject: %.*s\r\n\r\n",
-                   (int)m->subject.bytes, m->subject.at);
-    const struct leaf_message answer = {
-        .m = {
-            .account = m->account, .subject = m->reply, .header = text_of(header), .answer = true}};
-    if (leaf_may_send(link, m->reply, (struct text){0})) (void)leaf_messages_send(link, &answer);
+    struct leaf_link *link = s->conn->link;
+    conn_sender_count(s->conn, m, refusal == NULL);
+    link->leaf->stats.in_msgs++;
+    link->leaf->stats.in_bytes += m->header.bytes + m->body.bytes;
+    if (refusal != NULL) drop(link, message_route(m), refusal);
 }
+
+static void on_answer(struct sender *s, const struct message *m)
+{
+    struct leaf_link *link = s->conn->link;
+    if (leaf_rules_is_request(m->subject)) return; /* The other side would carry it out. */
+    if (link->state == LEAF_ACTIVE && leaf_may_send(link, m->subject, (struct text){0}))
+        (void)leaf_messages_send(link, &(struct leaf_message){.m = *m});
+}
+
+const struct sender_ops leaf_messages_sender = {.arrived = on_arrived,
+                                                .answer = on_answer,
+                                                .pause = conn_sender_pause,
+                                                .stall = conn_sender_stall,
+                                                .logged = conn_sender_logged};
 
 /* Returns why the message is dropped, or NULL. */
 static const char *message_wrong(struct leaf_link *link, const struct message *m)
@@ -162,16 +171,12 @@ void leaf_receive_message(struct leaf_link *link, const struct leaf_message *lm)
 {
     struct leaf *l = link->leaf;
     struct conn *c = link->conn;
-    char subject_room[LEAF_ACK_BYTES], reply_room[LEAF_ACK_BYTES], mapped_room[LIMIT_SUBJECT_BYTES];
+    char subject_room[LEAF_ACK_BYTES], reply_room[LEAF_ACK_BYTES];
     if (link->state != LEAF_ACTIVE) return;
     struct message m = lm->m;
     m.account = c->account;
-    m.from = c;
+    if (m.from == NULL) m.from = c->sender;
     const char *wrong = message_wrong(link, &m);
-    if (wrong != NULL) {
-        drop(link, message_route(&m), wrong);
-        return;
-    }
     const struct leaf_account *la = link->path->account;
     if (!link->passes_js) {
         m.subject = leaf_rules_ack_remove_site(m.subject, la->site, subject_room);
@@ -185,21 +190,8 @@ void leaf_receive_message(struct leaf_link *link, const struct leaf_message *lm)
                                       .shared =
                                           !grouped || text_has_word(lm->groups, text_of(la->group)),
                                       .alone = lm->alone};
-    struct text wire = m.subject;
-    if (c->account->mappings != NULL && m.deliver.bytes == 0) {
-        m.subject = mappings_apply(c->account->mappings, wire, (uint32_t)(env_random(l->env) % 100),
-                                   mapped_room, sizeof mapped_room);
-    }
-    /* The other side knows nothing of the new subject, so one node publishes it for the cluster. */
-    bool mapped = m.subject.at != wire.at;
-    if (mapped && (m.subject.bytes == 0 || !in.shared)) return;
-    if (m.reply.bytes != 0 && m.deliver.bytes == 0) c->asked = true;
-    /* A service trusts that header, and the other side's accounts mean nothing here. */
-    bool binds = m.header.bytes != 0 && !c->account->system;
-    struct slice bound = binds ? request_info_bind(&m) : (struct slice){0};
-    size_t delivered = router_publish_inbound(c->listener->o.router, &m, mapped ? NULL : &in);
-    if (delivered == 0 && lm->alone && m.reply.bytes != 0) answer_nobody(link, &m);
-    slice_release(&bound);
+    const struct ingress_arrival arrival = {.refusal = wrong, .inbound = &in};
+    ingress_publish(c->listener->o.ingress, &m, &arrival);
 }
 
 static void take_stored_subject(struct message *m)
@@ -234,7 +226,6 @@ static void tell_slowed(struct leaf_link *link)
 
 void leaf_messages_received(struct leaf_link *link, const struct parser_op *op, struct slice owner)
 {
-    struct leaf *l = link->leaf;
     struct conn *c = link->conn;
     struct leaf_message lm = {.m = {.account = c->account,
                                     .subject = op->subject,
@@ -242,13 +233,9 @@ void leaf_messages_received(struct leaf_link *link, const struct parser_op *op, 
                                     .header = op->header,
                                     .body = op->body,
                                     .owner = owner,
-                                    .from = c},
+                                    .from = c->sender},
                               .groups = op->queue,
                               .alone = op->alone};
-    size_t bytes = op->header.bytes + op->body.bytes;
-    conn_count_in(c, bytes);
-    l->stats.in_msgs++;
-    l->stats.in_bytes += bytes;
     take_stored_subject(&lm.m);
     (link->extension != NULL ? link->hooks->incoming : leaf_receive_message)(link, &lm);
     conn_published(c);

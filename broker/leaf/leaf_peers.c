@@ -180,7 +180,7 @@ static void take_engine(struct leaf *l)
     }
 }
 
-bool leaf_peers_row(struct leaf *l, node_id peer, struct account *a, const struct interest_row *row)
+void leaf_peers_row(struct leaf *l, node_id peer, struct account *a, const struct interest_row *row)
 {
     struct text subject = row->subject;
     uint64_t id;
@@ -191,10 +191,7 @@ bool leaf_peers_row(struct leaf *l, node_id peer, struct account *a, const struc
         take_link(leaf_account_of(l, a), peer, id, row);
     } else if (take_id(&subject, SUB, &id)) {
         take_sub(leaf_account_of(l, a), peer, id, row);
-    } else {
-        return false;
     }
-    return true;
 }
 
 void leaf_peers_forget(struct leaf *l, node_id peer)

@@ -115,10 +115,10 @@ static struct leaf_path *jetstream_hub(const struct leaf_account *la)
 /* Returns whether the sender waits for a 503 unless a link finds a subscriber. */
 static bool is_alone(const struct choice *c)
 {
-    const struct conn *from = c->m->from;
+    const struct sender *from = c->m->from;
     if (c->outcome->taken || c->m->reply.bytes == 0 || from == NULL) return false;
     if (c->outcome->inbound != NULL) return c->outcome->inbound->alone;
-    return from->link == NULL && from->no_responders;
+    return from->kind == SENDER_CLIENT && from->no_responders;
 }
 
 static void choose(const struct choice *c)
@@ -184,7 +184,8 @@ size_t leaf_route_publish(struct router_leaf *hooks,
 {
     struct leaf_account *la = CONTAINER_OF(hooks, struct leaf_account, hooks);
     struct leaf *l = la->leaf;
-    const struct leaf_link *from = m->from == NULL || m->imported ? NULL : m->from->link;
+    const struct conn *origin = m->imported ? NULL : sender_conn(m->from);
+    const struct leaf_link *from = origin == NULL ? NULL : origin->link;
     char room[LIMIT_SUBJECT_BYTES];
     if (list_empty(&la->paths) && !la->has_remote) return 0;
     /* A link does not carry these flags, so the other side would execute an answer whose reply

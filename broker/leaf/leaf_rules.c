@@ -167,7 +167,7 @@ some_passes(const struct permissions *p, enum permissions_list allow, struct tex
 
 bool leaf_may_send(const struct leaf_link *link, struct text subject, struct text queue)
 {
-    const struct permissions *user = link->dialled ? link->granted : link->conn->permissions;
+    const struct permissions *user = link->dialled ? link->granted : link->conn->sender->rights;
     char room[LEAF_ACK_BYTES];
     if (user == NULL && link->deny == NULL) return true;
     if (!link->passes_js) subject = leaf_rules_ack_remove_site(subject, link->site, room);
@@ -178,19 +178,16 @@ bool leaf_may_send(const struct leaf_link *link, struct text subject, struct tex
                          : permissions_hear(user, subject, queue);
 }
 
-bool leaf_rules_may_receive(struct leaf_link *link, struct text subject)
+bool leaf_rules_may_receive(const struct leaf_link *link, struct text subject)
 {
-    struct conn *c = link->conn;
     if (is_barred(link, subject)) return false;
     if (!link->passes_js && unnamed_ack(link->path->account, subject).bytes != 0) return false;
-    if (link->dialled) return permissions_deliver(link->deny, subject, (struct text){0});
-    return permissions_publish(c->permissions, subject) || text_starts(subject, TEXT("_R_.")) ||
-           reply_grants_use(c->grants, subject, env_mono(link->leaf->env));
+    return !link->dialled || permissions_deliver(link->deny, subject, (struct text){0});
 }
 
 bool leaf_rules_may_announce(const struct leaf_link *link, struct text subject, struct text queue)
 {
-    const struct permissions *user = link->conn->permissions;
+    const struct permissions *user = link->conn->sender->rights;
     if (is_barred(link, subject)) return false;
     if (!link->dialled)
         return user == NULL || user->responses || some_passes(user, PERMISSIONS_PUB_ALLOW, subject);
@@ -207,5 +204,5 @@ bool leaf_rules_may_listen(const struct leaf_link *link, struct text subject)
     if (is_barred(link, subject) || !some_passes(link->deny, PERMISSIONS_PUB_ALLOW, subject))
         return false;
     if (link->dialled) return some_passes(link->granted, PERMISSIONS_PUB_ALLOW, subject);
-    return some_passes(link->conn->permissions, PERMISSIONS_SUB_ALLOW, subject);
+    return some_passes(link->conn->sender->rights, PERMISSIONS_SUB_ALLOW, subject);
 }

@@ -341,13 +341,14 @@ static bool on_user_info(struct sub *sub, const struct message *m)
 {
     struct sys *s = sub->owner;
     struct json_out j;
-    if (m->from == NULL || m->reply.bytes == 0) return false;
+    const struct conn *c = sender_conn(m->from);
+    if (c == NULL || m->reply.bytes == 0) return false;
     begin(s, NULL, &j);
     json_out_object(&j, "data");
-    json_out_string(&j, "user", m->from->user);
+    json_out_string(&j, "user", c->user);
     json_out_string(&j, "account", m->account->name);
-    write_names(s, m->from, &j);
-    write_permissions(m->from->permissions, &j);
+    write_names(s, c, &j);
+    write_permissions(c->sender->rights, &j);
     json_out_object_end(&j);
     publish(s, m->account, m->reply, &j);
     return true;

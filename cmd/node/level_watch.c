@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "broker/core/sender.h"
 #include "cmd/node/node_impl.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
@@ -78,7 +79,7 @@ static bool on_raise(struct sub *sub, const struct message *m)
     struct node *n = CONTAINER_OF(sub, struct node, levels.sub);
     uint32_t level = spoken_by_all(n);
     char text[100];
-    if (m->reply.bytes == 0 || m->from == NULL || m->imported) return false;
+    if (m->reply.bytes == 0 || !sender_is_local(m->from) || m->imported) return false;
     if (n->levels.level >= level_build.speaks) {
         (void)snprintf(text, sizeof text, "%c%u", LEVEL_WATCH_DONE, n->levels.level);
     } else if (level < level_build.speaks) {

@@ -14,6 +14,7 @@
 
 #include "broker/auth/backup_right.h"
 #include "broker/client/conn.h"
+#include "broker/core/sender.h"
 #include "cluster/recovery/adopt.h"
 #include "cluster/recovery/file_digest.h"
 #include "cluster/recovery/manifest.h"
@@ -293,14 +294,14 @@ static const char *serve(struct node_backup *b, const struct message *m)
 static bool on_request(struct sub *sub, const struct message *m)
 {
     struct node_backup *b = CONTAINER_OF(sub, struct node_backup, sub);
-    if (m->reply.bytes == 0 || m->from == NULL || m->imported) return false;
+    if (m->reply.bytes == 0 || !sender_is_local(m->from) || m->imported) return false;
     const char *reply = serve(b, m);
     if (reply != NULL) {
         send_to(b, m->reply, text_of(reply));
         return true;
     }
     (void)snprintf(b->client, sizeof b->client, "%.*s", (int)m->reply.bytes, m->reply.at);
-    b->client_id = m->from->cid;
+    b->client_id = m->from->id;
     b->used = env_mono(b->env);
     return true;
 }

@@ -102,8 +102,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
                                .leaf = {.remotes = &remote, .remote_count = 1}};
     broker_options_complete(&o);
     struct router *router = router_new(&(struct router_options){.env = o.env, .self = 1});
-    struct listener *listener = listener_new(&(struct listener_options){
-        .env = o.env, .net = o.net, .router = router, .broker = &o, .urls = no_urls});
+    const struct ingress ingress = {.o = &o, .router = router};
+    const struct listener_options parts = {.env = o.env,
+                                           .net = o.net,
+                                           .router = router,
+                                           .ingress = &ingress,
+                                           .broker = &o,
+                                           .urls = no_urls};
+    struct listener *listener = listener_new(&parts);
     struct leaf *l =
         leaf_links_new(&(struct leaf_parts){.listener = listener, .self = 1, .tell = no_tell});
     struct front *f = front_new(&(struct front_parts){.leaf = l, .listener = listener});

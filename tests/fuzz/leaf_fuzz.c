@@ -90,7 +90,7 @@ static void feed_peer(struct leaf *l, struct account *a, struct text lines)
         struct interest_row row = {.queue = text_cut(&lines, '\n'), .count = count % 4};
         row.subject = text_cut(&row.queue, '|');
         if (row.queue.at == NULL) leaf_peers_relayed(l, &m, &row.subject, 1);
-        if (row.queue.at != NULL) (void)leaf_peers_row(l, 2, a, &row);
+        if (row.queue.at != NULL) leaf_peers_row(l, 2, a, &row);
     }
 }
 
@@ -160,8 +160,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
                                         .remote_count = kind >= DIALLED && kind != PEER}};
     broker_options_complete(&o);
     struct router *router = router_new(&(struct router_options){.env = o.env, .self = 1});
-    struct listener *listener = listener_new(&(struct listener_options){
-        .env = o.env, .net = o.net, .router = router, .broker = &o, .urls = no_urls});
+    const struct ingress ingress = {.o = &o, .router = router};
+    const struct listener_options parts = {.env = o.env,
+                                           .net = o.net,
+                                           .router = router,
+                                           .ingress = &ingress,
+                                           .broker = &o,
+                                           .urls = no_urls};
+    struct listener *listener = listener_new(&parts);
     struct leaf *l = leaf_links_new(
         &(struct leaf_parts){.listener = listener, .self = 1, .tell = no_tell, .relay = no_relay});
     CHECK(leaf_open(l) == 0);

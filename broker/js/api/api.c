@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/account/subject.h"
-#include "broker/client/conn.h"
+#include "broker/core/sender.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/peer_consumers.h"
@@ -110,6 +110,7 @@ void api_release(struct api_call *c)
     arena_free(&c->json);
     writer_free(&c->client);
     permissions_free(c->rights);
+    sender_release(c->from);
     engine_drop(c->engine);
     free(c);
 }
@@ -453,6 +454,7 @@ static struct api_call *api_new(struct js_account *ja, const struct message *m)
     c->reply_account = m->account;
     c->ticket = reply_note_begin(ja->engine, m);
     c->request = front_request_ref(m->request);
+    c->from = sender_ref(m->from);
     c->subject = text_copy_to(&at, m->subject);
     c->endpoint = api_find(c->subject, c->tokens);
     c->reply = text_copy_to(&at, m->reply);
@@ -467,21 +469,16 @@ static struct api_call *api_new(struct js_account *ja, const struct message *m)
 static void api_keep_client(struct api_call *c, const struct message *m)
 {
     struct engine *e = c->engine;
-    if (m->from == NULL || e->o.client_info == NULL) return;
+    if (!sender_is_local(m->from) || e->o.client_info == NULL) return;
     if ((c->endpoint->flags & API_CLIENT) == 0 && !advisory_api_wanted(e, m->account)) return;
     (void)e->o.client_info(e->o.ctx, m, !m->imported, &c->client);
 }
 
-/* A sender of another account, or of a node without JetStream, has no rights that are known here. */
-static void api_keep_rights(struct api_call *c, const struct message *m)
+bool api_needs_rights(struct text subject)
 {
-    if ((c->endpoint->flags & API_RIGHTS) == 0) return;
-    if (m->from != NULL && !m->imported) {
-        c->rights = permissions_copy_publish(m->from->permissions);
-        return;
-    }
-    c->rights = permissions_new();
-    permissions_give(c->rights, PERMISSIONS_PUB_ALLOW);
+    struct text tokens[API_TOKENS_MAX];
+    const struct api_endpoint *endpoint = api_find(subject, tokens);
+    return endpoint != NULL && (endpoint->flags & API_RIGHTS) != 0;
 }
 
 /* Everything but messages for one asset. Unknown subjects are swallowed, as nats-server's catch-all
@@ -496,7 +493,8 @@ static bool api_request(struct js_account *ja, const struct message *m)
     }
     struct api_call *c = api_new(ja, m);
     api_keep_client(c, m);
-    api_keep_rights(c, m);
+    if ((c->endpoint->flags & API_RIGHTS) != 0)
+        c->rights = permissions_copy_publish(sender_rights(m));
     int code = api_refused(c, m);
     if (code != 0) {
         api_fail(c, code);

@@ -68,6 +68,7 @@ struct api_call {
     struct arena json;
     struct text subject, reply, body; /* our own copy, behind the struct */
     struct writer client;             /* its sender, for advisories; empty: not asked for */
+    struct sender *from;              /* It has a reference; NULL: a peer asks for a client. */
     struct permissions *rights;       /* With API_RIGHTS; NULL allows every subject. */
     struct text tokens[API_TOKENS_MAX];
     struct stream *stream; /* of this moment: only in the handler */
@@ -96,6 +97,8 @@ struct api_call {
 
 /* Any message to $JS.API.>. False: nobody serves it (no responders). */
 bool api_deliver(struct js_account *ja, const struct message *m);
+/* Returns true if the subject is a request with API_RIGHTS. */
+bool api_needs_rights(struct text subject);
 /* Opens the answer, which is written without a break until api_end. */
 struct json_out *api_begin(struct api_call *c);
 /* Sends it and returns 0; c is gone. */

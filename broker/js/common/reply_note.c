@@ -2,16 +2,17 @@
  * request may go without a note. */
 #include "broker/js/common/reply_note.h"
 
-#include "broker/client/conn.h"
+#include "broker/core/sender.h"
 
 #define IN_FLIGHT_FEW 4
 
 uint16_t reply_note_begin(struct engine *e, const struct message *m)
 {
     /* An imported request's reply subject means something only on this node. */
-    if (e->o.cluster == NULL || m->from == NULL || m->imported || m->reply.bytes == 0) return 0;
+    if (e->o.cluster == NULL || !sender_is_local(m->from) || m->imported) return 0;
+    if (m->reply.bytes == 0) return 0;
     if (m->request != NULL) return 0; /* A front asks again by itself. */
-    uint64_t hash = m->from->cid * UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = m->from->id * UINT64_C(0x9e3779b97f4a7c15);
     size_t slot = (size_t)(hash >> 32) % ARRAY_COUNT(e->in_flight);
     e->in_flight[slot]++;
     return (uint16_t)(slot + 1);

@@ -4,22 +4,19 @@
  * config says that there are others. */
 #include <stdlib.h>
 
+#include "broker/core/answers.h"
+#include "broker/core/sender.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/engine_nobody.h"
-#include "broker/js/stream/schedule.h"
 
 void engine_nobody_say(struct engine *e, struct account *a, struct text to, struct text subject)
 {
-    static const struct text head = {"NATS/1.0 503\r\nNats-Subject: ", 28}, none = {0};
-    struct writer w;
+    char room[ANSWERS_HEADER_BYTES];
     if (to.bytes == 0) return;
-    writer_init(&w, head.bytes + subject.bytes + 4);
-    writer_put(&w, head.at, head.bytes);
-    writer_put(&w, subject.at, subject.bytes);
-    writer_put(&w, "\r\n\r\n", 4);
-    (void)engine_send(e, a, to, none, writer_all(&w), none);
-    writer_free(&w);
+    const struct message request = {.account = a, .subject = subject, .reply = to};
+    const struct message answer = answers_no_responders(&request, room);
+    (void)router_publish(e->o.router, &answer);
 }
 
 struct held {
@@ -39,6 +36,7 @@ static void held_done(struct js_read *r)
         if (taken == 0) engine_nobody_say(e, h->m.account, h->m.reply, h->m.subject);
     }
     front_request_release(h->m.request);
+    sender_release(h->m.from);
     free(h);
 }
 
@@ -51,7 +49,6 @@ bool engine_nobody(struct engine *e, const struct message *m)
     if (engine_read_full(ja)) return true;
     size_t bytes = sizeof(struct held) + m->subject.bytes + m->reply.bytes + m->header.bytes +
                    m->body.bytes + 1;
-    bool exceeds = e->o.allowed != NULL && schedule_exceeds(m, e->o.allowed, e->o.ctx);
     struct held *h = check_alloc(bytes);
     char *at = (char *)(h + 1);
     h->m = (struct message){.account = m->account,
@@ -59,9 +56,10 @@ bool engine_nobody(struct engine *e, const struct message *m)
                             .reply = text_copy_to(&at, m->reply),
                             .header = text_copy_to(&at, m->header),
                             .body = text_copy_to(&at, m->body),
+                            .from = sender_ref(m->from),
                             .request = front_request_ref(m->request),
                             .again = m->again,
-                            .imported = m->imported || exceeds};
+                            .imported = m->imported};
     h->read.done = held_done;
     h->read.bytes = bytes;
     engine_read(ja, &h->read);

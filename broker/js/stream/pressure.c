@@ -1,5 +1,6 @@
 #include "broker/js/stream/pressure.h"
 
+#include "broker/core/sender.h"
 #include "store/messages/store_prepare.h"
 #include "store/state/consumer/audience.h"
 
@@ -64,9 +65,8 @@ void pressure_published(struct engine *e, const struct message *m, size_t weight
     if (e->o.pressure == NULL) return;
     e->pressure->fanout += weight;
     update(e, false);
-    if (m->from == NULL) return;
     size_t bytes = m->subject.bytes + m->header.bytes + m->body.bytes;
-    e->o.crowding(m->from, bytes + fanout_bytes(e, weight), propose_window(e->o.group),
+    sender_logged(m->from, bytes + fanout_bytes(e, weight), propose_window(e->o.group),
                   e->pressure->crowded);
 }
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "broker/auth/callout/callout.h"
+#include "broker/core/sender.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
@@ -387,7 +388,7 @@ static void publish_take(struct js_stream *js, const struct message *m)
 bool publish_deliver(struct sub *s, const struct message *m)
 {
     /* A callout request holds a client's credentials, which no stream may store. */
-    if (m->from == NULL && text_equal(m->subject, TEXT(CALLOUT_SUBJECT))) return false;
+    if (!sender_is_local(m->from) && text_equal(m->subject, TEXT(CALLOUT_SUBJECT))) return false;
     if (!m->imported || m->header.bytes == 0) {
         publish_take(s->owner, m);
         return true;

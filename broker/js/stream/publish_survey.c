@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "broker/core/sender.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/publish.h"
@@ -15,7 +16,7 @@ struct held_publish {
     struct proposal part;
     struct engine *engine;
     struct env_timer leader_check;
-    struct conn *from; /* NULL if it has closed or continues. */
+    struct sender *from; /* It is paused; NULL once it continues. */
     uint32_t stream;
     bool surveyed, proposed;
     struct slice filter;
@@ -37,7 +38,7 @@ static void propose(struct held_publish *h)
         h->answer->done(h->answer,
                         &(struct apply_result){.error = JS_CLUSTER_NOT_AVAILABLE, .detail = ""});
     }
-    if (h->from != NULL) e->o.resume(h->from);
+    sender_resume(h->from);
     h->from = NULL;
 }
 
@@ -113,18 +114,15 @@ bool publish_survey_begin(struct js_stream *js,
 {
     struct engine *e = js->engine;
     struct js_account *ja = js->account->engine;
-    if (m->from == NULL || e->o.suspend == NULL || ja == NULL || e->leader == 0) return false;
-    if (!search_is_long(js->stream, c->expect_subject)) return false;
+    /* A pause would not stop the messages that are held behind this one. */
+    if (ja == NULL || e->leader == 0 || e->retrying) return false;
+    if (!search_is_long(js->stream, c->expect_subject) || !sender_pause(m->from)) return false;
     struct held_publish *h = check_alloc(sizeof *h);
     *h = (struct held_publish){.read.done = next_step,
                                .engine = e,
                                .from = m->from,
                                .stream = c->stream,
                                .answer = answer};
-    if (!e->o.suspend(&h->from)) {
-        free(h);
-        return false;
-    }
     h->filter = slice_copy(c->expect_subject.at, c->expect_subject.bytes);
     writer_init(&h->command, entry_publish_bytes(c));
     entry_put_publish(&h->command, c);

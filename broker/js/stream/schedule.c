@@ -7,6 +7,7 @@
  * is in flight the stream waits. */
 #include <stdlib.h>
 
+#include "broker/core/sender.h"
 #include "broker/js/stream/schedule.h"
 #include "broker/account/subject.h"
 #include "broker/js/codec/cron.h"
@@ -37,28 +38,29 @@ static struct text schedule_own(const struct message *m)
     return m->deliver.bytes != 0 ? m->deliver : m->subject;
 }
 
-/* A subject that the message names beside its own. Its client must be allowed to go there itself;
- * another account's is allowed only what it imports. */
-static bool schedule_names(const struct js_stream *js,
-                           const struct message *m,
-                           struct text subject,
-                           bool hears)
+static bool schedule_allows(const struct message *m, struct text subject, bool hears)
 {
-    const struct engine_options *o = &js->engine->o;
-    if (!schedule_literal(subject) || text_equal(subject, schedule_own(m)) || m->imported)
-        return false;
-    return m->from == NULL || o->allowed == NULL || o->allowed(o->ctx, m->from, subject, hears);
+    return hears ? permissions_hear(sender_rights(m), subject, (struct text){0})
+                 : permissions_publish(sender_rights(m), subject);
 }
 
-bool schedule_exceeds(const struct message *m, engine_allowed *allowed, void *ctx)
+/* Checks a subject that the message names beside its own. Its sender must be allowed to publish
+ * there, or with `hears` to subscribe. */
+static bool schedule_names(const struct message *m, struct text subject, bool hears)
+{
+    return schedule_literal(subject) && !text_equal(subject, schedule_own(m)) &&
+           schedule_allows(m, subject, hears);
+}
+
+bool schedule_exceeds(const struct message *m)
 {
     struct publish_headers h = {0};
-    if (m->from == NULL || m->header.bytes == 0) return false;
+    if (m->header.bytes == 0 || sender_rights(m) == NULL) return false;
     publish_headers_parse(m->header, &h);
     const struct publish_schedule *p = &h.schedule;
-    return (p->target.bytes != 0 && !allowed(ctx, m->from, p->target, false)) ||
-           (p->source.bytes != 0 && !allowed(ctx, m->from, p->source, true)) ||
-           (p->scheduler.bytes != 0 && !allowed(ctx, m->from, p->scheduler, false));
+    return (p->target.bytes != 0 && !schedule_allows(m, p->target, false)) ||
+           (p->source.bytes != 0 && !schedule_allows(m, p->source, true)) ||
+           (p->scheduler.bytes != 0 && !schedule_allows(m, p->scheduler, false));
 }
 
 static int schedule_target(const struct js_stream *js,
@@ -66,10 +68,10 @@ static int schedule_target(const struct js_stream *js,
                            const struct publish_schedule *p)
 {
     const struct stream *s = js->stream;
-    if (!schedule_names(js, m, p->target, false) || !stream_captures(s, p->target))
+    if (!schedule_names(m, p->target, false) || !stream_captures(s, p->target))
         return JS_MESSAGE_SCHEDULES_TARGET_INVALID;
     if (p->source.bytes == 0) return 0;
-    if (!schedule_names(js, m, p->source, true) || text_equal(p->source, p->target) ||
+    if (!schedule_names(m, p->source, true) || text_equal(p->source, p->target) ||
         !stream_captures(s, p->source))
         return JS_MESSAGE_SCHEDULES_SOURCE_INVALID;
     return 0;
@@ -127,7 +129,7 @@ static int
 schedule_end(const struct js_stream *js, const struct message *m, struct publish_headers *h)
 {
     const struct publish_schedule *p = &h->schedule;
-    if (!text_equal(p->next, TEXT("purge")) || !schedule_names(js, m, p->scheduler, false))
+    if (!text_equal(p->next, TEXT("purge")) || !schedule_names(m, p->scheduler, false))
         return JS_MESSAGE_SCHEDULES_SCHEDULER_INVALID;
     if (!js->stream->config.allow_msg_schedules) return JS_MESSAGE_SCHEDULES_DISABLED;
     h->flags |= PUBLISH_UNSCHEDULE;

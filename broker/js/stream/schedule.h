@@ -8,7 +8,5 @@
 int schedule_refused(struct js_stream *js, const struct message *m, struct publish_headers *h);
 void schedule_arm(struct js_stream *js);
 void schedule_timer(struct wheel_entry *w);
-/* Does the message name subjects beside its own to which its client may not publish, or subscribe?
- * To be asked before it waits or goes to another node: nobody knows its client there, so then it
- * goes as `imported`, which may name none. */
-bool schedule_exceeds(const struct message *m, engine_allowed *allowed, void *ctx);
+/* Returns true if the message names a subject beside its own that its sender may not use. */
+bool schedule_exceeds(const struct message *m);

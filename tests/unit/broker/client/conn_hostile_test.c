@@ -162,7 +162,7 @@ static bool on_full(void *ctx, node_id peer)
 static bool on_relayed(struct sub *s, const struct message *m)
 {
     ++*(int *)s->owner;
-    if (link_full) conn_wait_for(m->from, 7);
+    if (link_full) sender_stall(m->from, 7);
     return true;
 }
 

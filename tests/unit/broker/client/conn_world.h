@@ -20,6 +20,7 @@ struct fixture {
     struct fake_net net;
     struct broker_options o;
     struct router *router;
+    struct ingress ingress;
     struct listener *listener;
 };
 
@@ -40,9 +41,12 @@ static inline void fixture_open(struct fixture *f)
 {
     struct router_options ro = {.env = &f->env.base, .self = 1};
     f->router = router_new(&ro);
+    f->o.env = &f->env.base;
+    f->ingress = (struct ingress){.o = &f->o, .router = f->router};
     struct listener_options lo = {.env = &f->env.base,
                                   .net = &f->net.base,
                                   .router = f->router,
+                                  .ingress = &f->ingress,
                                   .broker = &f->o,
                                   .urls = no_urls};
     f->listener = listener_new(&lo);

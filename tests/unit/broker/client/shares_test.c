@@ -27,7 +27,7 @@ static bool on_message(struct sub *sub, const struct message *m)
     queued += m->body.bytes;
     if (queued > queued_most) queued_most = queued;
     crowded |= queued > WINDOW;
-    shares_logged(m->from, m->body.bytes, WINDOW, crowded);
+    sender_logged(m->from, m->body.bytes, WINDOW, crowded);
     return true;
 }
 

@@ -62,7 +62,11 @@ static int setup(void **state)
     b = accounts_add(accounts, TEXT("B"));
     const struct router_options ro = {.env = &env.base, .self = 7};
     router = router_new(&ro);
-    const struct imports_options io = {.env = &env.base, .router = router, .self = 7};
+    static const struct broker_options options = {.env = &env.base};
+    static struct ingress ingress;
+    ingress = (struct ingress){.o = &options, .router = router};
+    const struct imports_options io = {
+        .env = &env.base, .router = router, .ingress = &ingress, .self = 7};
     imports = imports_new(&io);
     return 0;
 }

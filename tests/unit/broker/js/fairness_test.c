@@ -7,8 +7,22 @@
 
 #define WATCHER "'ack_policy':'none','mem_storage':true,'deliver_policy':'new'"
 
-static char client; /* Stands for a connection, which the engine only hands back. */
 static unsigned crowded, suspended, delivered;
+
+static void on_logged(struct sender *from, size_t bytes, uint64_t window, bool is_crowded)
+{
+    (void)from, (void)bytes, (void)window;
+    crowded += is_crowded;
+}
+
+static void on_pause(struct sender *from, bool paused)
+{
+    (void)from;
+    suspended = paused;
+}
+
+static const struct sender_ops client_ops = {.pause = on_pause, .logged = on_logged};
+static struct sender client = {.ops = &client_ops, .refs = 1, .login = &client};
 
 static bool count_delivery(struct sub *s, const struct message *m)
 {
@@ -56,7 +70,7 @@ static void from_client(const char *subject, const char *header)
                         .subject = text_of(subject),
                         .reply = TEXT("_INBOX.answer"),
                         .header = text_of(header),
-                        .from = (struct conn *)&client};
+                        .from = &client};
     assert_int_equal(router_publish(world->router, &m), 1);
 }
 
@@ -98,19 +112,10 @@ static void on_pressure(void *ctx, bool hold)
     if (!hold) crowded = 0;
 }
 
-static void on_crowding(struct conn *from, size_t bytes, uint64_t window, bool is_crowded)
-{
-    (void)window;
-    if (!is_crowded) return;
-    (void)from, (void)bytes;
-    crowded++;
-}
-
 static void a_message_for_many_consumers_weighs_more(void **test)
 {
     (void)test;
     world->engine->o.pressure = on_pressure;
-    world->engine->o.crowding = on_crowding;
     stream("S", ",'subjects':['s.>']");
     add_watchers(200, "s.popular");
     for (unsigned i = 0; i < 1000; i++)
@@ -128,7 +133,6 @@ static void a_message_whose_row_must_be_read_weighs_more(void **test)
     (void)test;
     const char *refused = "NATS/1.0\r\nNats-Expected-Last-Sequence: 1\r\n\r\n";
     world->engine->o.pressure = on_pressure;
-    world->engine->o.crowding = on_crowding;
     stream("S", ",'subjects':['s.>']");
     fill(100);
     world_cool();
@@ -159,19 +163,6 @@ static void a_put_during_key_listings_weighs_more(void **test)
     assert_int_equal(pressure_weight(s, TEXT("s.1.a")), alone);
 }
 
-static bool on_suspend(struct conn **holder)
-{
-    (void)holder;
-    suspended++;
-    return true;
-}
-
-static void on_resume(struct conn *from)
-{
-    assert_ptr_equal(from, &client);
-    suspended--;
-}
-
 static void expect_none(const char *filter)
 {
     char header[200];
@@ -185,8 +176,6 @@ static void expect_none(const char *filter)
 
 static void fill_for_a_survey(void)
 {
-    world->engine->o.suspend = on_suspend;
-    world->engine->o.resume = on_resume;
     world_level(LEVEL_SURVEY);
     stream("S", ",'subjects':['s.>']");
     fill(80000);

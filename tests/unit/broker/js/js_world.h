@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#include "broker/core/sender.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/engine.h"
@@ -50,6 +51,8 @@ struct world {
     bool leaderless;    /* nothing is committed, no read is answered */
 };
 static struct world *world;
+/* A client with all rights, whose connection has closed. */
+static struct sender world_sender = {.refs = 1, .login = &world_sender};
 
 struct writer *propose_open(struct group *g, size_t bytes_max)
 {
@@ -297,7 +300,8 @@ publish_with(const char *subject, const char *reply, const char *header, const c
                         .subject = text_of(subject),
                         .reply = text_of(reply),
                         .header = text_of(header),
-                        .body = text_of(body)};
+                        .body = text_of(body),
+                        .from = &world_sender};
     return router_publish(world->router, &m);
 }
 /* A request and the end of its turn; the answer is in world_answer. */

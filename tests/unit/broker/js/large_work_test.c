@@ -5,7 +5,6 @@
 
 #define LARGE_BYTES KIB(300)
 
-static char client; /* Stands for a connection, which the engine only hands back. */
 static unsigned received, crowded;
 static uint64_t receiving_ns; /* How far each received message moves the clock. */
 static log_index last_entry;
@@ -130,11 +129,14 @@ static void on_pressure(void *ctx, bool hold)
     (void)ctx, (void)hold;
 }
 
-static void on_crowding(struct conn *from, size_t bytes, uint64_t window, bool is_crowded)
+static void on_logged(struct sender *from, size_t bytes, uint64_t window, bool is_crowded)
 {
     (void)from, (void)bytes, (void)window;
     crowded += is_crowded;
 }
+
+static const struct sender_ops client_ops = {.logged = on_logged};
+static struct sender client = {.ops = &client_ops, .refs = 1, .login = &client};
 
 static void ack_every(unsigned step)
 {
@@ -143,7 +145,7 @@ static void ack_every(unsigned step)
         char subject[64];
         (void)snprintf(subject, sizeof subject, "$JS.ACK.S.c.1.%u.1.1.0", 1 + i * step % 2000);
         struct message m = {
-            .account = world->account, .subject = text_of(subject), .from = (struct conn *)&client};
+            .account = world->account, .subject = text_of(subject), .from = &client};
         assert_int_equal(router_publish(world->router, &m), 1);
     }
 }
@@ -155,7 +157,6 @@ static void scattered_acks_of_messages_on_disk_hold_their_client(void **test)
     consumer("S", "c", "'durable_name':'c','ack_policy':'explicit'");
     fill(2000, 100);
     world->engine->o.pressure = on_pressure;
-    world->engine->o.crowding = on_crowding;
     ack_every(101);
     assert_int_equal(crowded, 0);
     world_turn();

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "broker/core/sender.h"
 #include "broker/js/stream/pressure.h"
 
 static uint64_t queued;
@@ -33,7 +34,7 @@ static void on_pressure(void *ctx, bool hold)
     releases += !hold;
 }
 
-static void on_crowding(struct conn *from, size_t bytes, uint64_t limit, bool crowded)
+static void on_logged(struct sender *from, size_t bytes, uint64_t limit, bool crowded)
 {
     (void)from;
     (void)bytes;
@@ -43,7 +44,8 @@ static void on_crowding(struct conn *from, size_t bytes, uint64_t limit, bool cr
 
 static void publish(struct engine *e, uint64_t bytes_queued)
 {
-    const struct message m = {.from = (struct conn *)(void *)&queued};
+    static const struct sender_ops ops = {.logged = on_logged};
+    const struct message m = {.from = &(struct sender){.ops = &ops}};
     queued = bytes_queued;
     pressure_published(e, &m, 0);
 }
@@ -51,7 +53,7 @@ static void publish(struct engine *e, uint64_t bytes_queued)
 static void a_queue_that_stays_long_stops_holding_busy_publishers(void **state)
 {
     (void)state;
-    static struct engine e = {.o = {.pressure = on_pressure, .crowding = on_crowding}};
+    static struct engine e = {.o = {.pressure = on_pressure}};
     pressure_init(&e);
     publish(&e, MIB(1));
     assert_int_equal(crowdings, 0);
