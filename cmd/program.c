@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/common/run_files.h"
 #include "cmd/common/systemd.h"
 #include "cmd/common/version.h"
 #include "cmd/conf/conf.h"
@@ -25,7 +26,6 @@
 #include "cmd/node/node.h"
 #include "cmd/ocis/ocis.h"
 #include "cmd/ocis/ocis_front.h"
-#include "cmd/run_files.h"
 #include "cmd/settings.h"
 #include "cmd/signals.h"
 #include "store/base/err.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/common/variable.h"
 #include "cmd/conf/conf.h"
 #include "cmd/conf/conf_apply.h"
 #include "cmd/conf/conf_keys.h"
@@ -43,7 +44,7 @@ int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
     int rc = ocis == NULL ? 0 : ocis_conf(ocis, c);
     if (rc == 0 && f->config != NULL) rc = conf_read(c, f->config);
     /* As a variable, the setting is no error for the earlier version that a node goes back to. */
-    const char *held = conf_text_variable(HELD_LEVEL);
+    const char *held = variable_value(HELD_LEVEL);
     if (rc == 0 && held != NULL) rc = conf_set(c, "max_feature_level", held, HELD_LEVEL);
     if (rc == 0) rc = flags_apply(f, c);
     if (rc == 0) rc = conf_finish(c);

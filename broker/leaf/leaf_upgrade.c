@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/leaf/http_answer.h"
 #include "broker/leaf/leaf_impl.h"
 #include "cluster/net/sock_ws.h"
 #include "store/base/base64.h"
+#include "store/base/err.h"
 
 #define HEAD_BYTES_MAX KIB(16)
 
@@ -26,25 +28,14 @@ void leaf_upgrade_start(struct leaf_link *link, const struct leaf_url *url, cons
     conn_send(link->conn, text_of(request));
 }
 
-static bool head_accepts(struct text head, const char *accept)
-{
-    if (!text_starts(text_cut(&head, '\n'), TEXT("HTTP/1.1 101"))) return false;
-    while (head.bytes != 0) {
-        struct text value = text_cut(&head, '\n');
-        if (text_equal_any_case(text_cut(&value, ':'), TEXT("Sec-WebSocket-Accept")))
-            return value.bytes != 0 && text_equal(text_trim(value, " \t\r"), text_of(accept));
-    }
-    return false;
-}
-
 enum parser_result leaf_upgrade_parse(struct leaf_link *link, struct text in, struct parser_op *op)
 {
     struct leaf *l = link->leaf;
-    const char *blank = memmem(in.at, in.bytes, "\r\n\r\n", 4);
+    struct http_answer head = {.field = "Sec-WebSocket-Accept"};
+    int rc = http_answer_parse(in, &head);
     op->need = in.bytes + 1;
-    if (blank == NULL && in.bytes < HEAD_BYTES_MAX) return PARSER_MORE;
-    struct text head = {.at = in.at, .bytes = blank == NULL ? 0 : (size_t)(blank - in.at) + 4};
-    if (!head_accepts(head, link->upgrade)) {
+    if (rc == E_AGAIN && in.bytes < HEAD_BYTES_MAX) return PARSER_MORE;
+    if (rc != 0 || head.status != 101 || !text_equal(head.value, text_of(link->upgrade))) {
         char text[160];
         struct text status = text_cut(&in, '\r');
         (void)snprintf(text, sizeof text, "it refused the WebSocket upgrade: %.*s",

@@ -3,10 +3,10 @@
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "broker/leaf/http_answer.h"
 #include "store/base/units.h"
 
 #define HTTP_WAIT_S 10 /* The probe of the chart waits as long. */
@@ -43,27 +43,45 @@ int dial_tcp(const char *host, const char *port, int connect_s, int wait_s, int 
     return fd;
 }
 
-int dial_http(const char *host, const char *port, const char *request, struct writer *body)
+static const char *request_for(struct arena *a,
+                               const char *host,
+                               struct text base,
+                               const char *path,
+                               const char *token)
 {
-    struct writer all;
+    bool bearer = token != NULL && strpbrk(token, "\r\n") == NULL;
+    base = text_trim(base, "/");
+    return arena_print(a, "GET %s%s%s HTTP/1.0\r\nHost: %s\r\n%s\r\n", base.bytes != 0 ? "/" : "",
+                       arena_string(a, base), path, host,
+                       bearer ? arena_print(a, "Authorization: Bearer %s\r\n", token) : "");
+}
+
+/* Sends the request and reads until the server closes the connection. */
+static int exchange(int fd, const char *request, struct writer *body)
+{
+    struct writer all = {0};
+    struct http_answer answer = {.body = body};
     char buffer[KIB(16)];
-    int unknown = 0;
-    int status = 0;
-    int fd = dial_tcp(host, port, HTTP_WAIT_S, HTTP_WAIT_S, &unknown);
-    if (fd < 0) return -1;
-    writer_init(&all, sizeof buffer);
     ssize_t got = send(fd, request, strlen(request), MSG_NOSIGNAL);
     while (got > 0 && all.bytes < HTTP_BYTES_MAX &&
            (got = recv(fd, buffer, sizeof buffer, 0)) > 0) {
         writer_put(&all, buffer, (size_t)got);
         if (all.base[0] != 'H') break; /* A client port greets with INFO and stays open. */
     }
-    (void)close(fd);
-    const uint8_t *end = memmem(all.base, all.bytes, "\r\n\r\n", 4);
-    if (got == 0 && end != NULL && end - all.base >= 12 && memcmp(all.base, "HTTP/1.", 7) == 0) {
-        status = (int)strtoul((const char *)all.base + 9, NULL, 10);
-        writer_put(body, end + 4, all.bytes - (size_t)(end + 4 - all.base));
-    }
+    bool whole = got == 0 && http_answer_parse(writer_all(&all), &answer) == 0;
     writer_free(&all);
-    return status < 0 ? 0 : status;
+    return whole ? answer.status : 0;
+}
+
+int dial_http(const struct url *u, const char *path, const char *token, struct writer *body)
+{
+    struct arena a = {0};
+    int unknown = 0;
+    bool any = u->host.bytes == 0 || text_equal(u->host, TEXT("0.0.0.0"));
+    const char *host = any ? "127.0.0.1" : arena_string(&a, u->host);
+    int fd = dial_tcp(host, arena_string(&a, u->port), HTTP_WAIT_S, HTTP_WAIT_S, &unknown);
+    int status = fd < 0 ? -1 : exchange(fd, request_for(&a, host, u->path, path, token), body);
+    if (fd >= 0) (void)close(fd);
+    arena_free(&a);
+    return status;
 }

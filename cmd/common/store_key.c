@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
-#include "cmd/conf/conf_text.h"
+#include "cmd/common/variable.h"
 #include "store/base/err.h"
 #include "store/base/file.h"
 
@@ -31,15 +31,15 @@ void store_key_hide(void)
 
 void store_key_hide_variables(void)
 {
-    if (conf_text_variable("GANNET_STORE_KEY") != NULL ||
-        conf_text_variable("GANNET_STORE_PREV_KEY") != NULL)
+    if (variable_value("GANNET_STORE_KEY") != NULL ||
+        variable_value("GANNET_STORE_PREV_KEY") != NULL)
         store_key_hide();
 }
 
 bool store_key_in_environment(void)
 {
-    return conf_text_variable("GANNET_STORE_KEY") != NULL ||
-           conf_text_variable("GANNET_STORE_KEY_FILE") != NULL;
+    return variable_value("GANNET_STORE_KEY") != NULL ||
+           variable_value("GANNET_STORE_KEY_FILE") != NULL;
 }
 
 /* Replaces *key with the content of the file, unless `path` is NULL. */
@@ -56,12 +56,12 @@ int store_key_unlock(struct keyring *k, struct env *env, const char *dir, const 
 {
     char key[STORE_KEY_BYTES_MAX + 1];
     char prev_key[STORE_KEY_BYTES_MAX + 1];
-    struct keyring_secrets s = {.key = conf_text_variable("GANNET_STORE_KEY"),
-                                .prev_key = conf_text_variable("GANNET_STORE_PREV_KEY")};
-    int rc = take_file(key_file != NULL ? key_file : conf_text_variable("GANNET_STORE_KEY_FILE"),
-                       key, &s.key);
+    struct keyring_secrets s = {.key = variable_value("GANNET_STORE_KEY"),
+                                .prev_key = variable_value("GANNET_STORE_PREV_KEY")};
+    int rc = take_file(key_file != NULL ? key_file : variable_value("GANNET_STORE_KEY_FILE"), key,
+                       &s.key);
     if (rc == 0)
-        rc = take_file(conf_text_variable("GANNET_STORE_PREV_KEY_FILE"), prev_key, &s.prev_key);
+        rc = take_file(variable_value("GANNET_STORE_PREV_KEY_FILE"), prev_key, &s.prev_key);
     if (rc == 0) rc = keyring_read(k, env, dir, &s);
     explicit_bzero(key, sizeof key);
     explicit_bzero(prev_key, sizeof prev_key);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "broker/broker.h"
-#include "cmd/run_files.h"
+#include "cmd/common/run_files.h"
 #include "store/base/file.h"
 
 #define TICK_NS (250 * NS_PER_MS)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/auth/claims.h"
+#include "cmd/common/variable.h"
 #include "cmd/common/version.h"
 #include "cmd/conf/conf_keys.h"
 #include "cmd/conf/conf_leaf.h"
@@ -237,7 +238,7 @@ static const char *store_dir(struct conf *c)
 {
     if (c->jetstream.store_dir != NULL) return c->jetstream.store_dir;
     if (c->store_dir != NULL) return c->store_dir;
-    const char *temporary = conf_text_variable("TMPDIR");
+    const char *temporary = variable_value("TMPDIR");
     return arena_print(&c->arena, "%s/nats", temporary == NULL ? "/tmp" : temporary);
 }
 

@@ -16,28 +16,22 @@
 
 /* ---- URLs and denied subjects ---- */
 
-static bool has_scheme(const char *url, const char *scheme)
-{
-    return strncasecmp(url, scheme, strlen(scheme)) == 0;
-}
-
 static bool parse_url(struct arena *arena, const char *text, struct leaf_url *out)
 {
     struct route_url url = {.port = LEAF_PORT_DEFAULT};
-    const char *scheme_end = strstr(text, "://");
-    const char *path = strchr(scheme_end == NULL ? text : scheme_end + 3, '/');
-    if (!conf_parse_url(arena, text_of(text), &url) || url.host == NULL) return false;
+    const struct url u = url_split(text_of(text));
+    if (!conf_parse_url(arena, &u, &url) || url.host == NULL) return false;
     if (url.port <= 0 || strlen(url.host) > HOST_BYTES_MAX) return false;
     *out = (struct leaf_url){.host = url.host,
                              .port = (int)url.port,
                              .user = url.user,
                              .password = url.password,
-                             .tls = has_scheme(text, "tls://") || has_scheme(text, "wss://"),
-                             .websocket = has_scheme(text, "ws://") || has_scheme(text, "wss://")};
-    if (path == NULL) return true;
-    size_t bytes = strlen(path);
-    out->path = arena_string(arena, (struct text){path, bytes - (path[bytes - 1] == '/')});
-    return bytes <= PATH_BYTES_MAX && strpbrk(path, " \t\r\n@") == NULL;
+                             .tls = url_has_scheme(&u, "tls") || url_has_scheme(&u, "wss"),
+                             .websocket = url_has_scheme(&u, "ws") || url_has_scheme(&u, "wss")};
+    if (u.path.at == NULL) return true;
+    size_t bytes = u.path.bytes - text_ends(u.path, TEXT("/"));
+    out->path = arena_string(arena, (struct text){u.path.at, bytes});
+    return u.path.bytes <= PATH_BYTES_MAX && strpbrk(out->path, " \t\r\n") == NULL;
 }
 
 void conf_leaf_parse_urls(struct conf *c, const struct conf_node *n, void *to)

@@ -185,44 +185,16 @@ void conf_parse_import_from(struct conf *c, const struct conf_node *n, void *to)
 
 /* ---- cluster ---- */
 
-static void percent_decode(char *text)
+bool conf_parse_url(struct arena *a, const struct url *u, struct route_url *out)
 {
-    char *to = text;
-    for (const char *at = text; *at != 0; at++) {
-        int byte = *at == '%' ? text_hex_byte(text_of(at + 1)) : -1;
-        *to++ = byte > 0 ? (char)byte : *at;
-        if (byte > 0) at += 2;
-    }
-    *to = 0;
-}
-
-/* [scheme://][user[:password]@]host:port[/...]; port stays as it was when there is none. */
-bool conf_parse_url(struct arena *a, struct text text, struct route_url *out)
-{
-    char *url = arena_string(a, text), *scheme = strstr(url, "://");
-    char *at = scheme == NULL ? url : scheme + 3;
-    char *slash = strchr(at, '/');
-    if (slash != NULL) *slash = 0;
-    char *sign = strrchr(at, '@');
-    if (sign != NULL) {
-        *sign = 0;
-        char *colon = strchr(at, ':');
-        if (colon != NULL) *colon++ = 0;
-        percent_decode(at);
-        if (colon != NULL) percent_decode(colon);
-        out->user = at;
-        out->password = colon;
-        at = sign + 1;
-    }
-    bool has_port = strrchr(at, ':') != NULL && at[strlen(at) - 1] != ']';
-    if (!has_port && out->port != 0) {
-        if (at[0] == 0) return true;
-        bool bracketed = at[0] == '[' && at[strlen(at) - 1] == ']';
-        if (bracketed) at[strlen(at) - 1] = 0;
-        out->host = at + bracketed;
-        return true;
-    }
-    return conf_value_host_port(a, at, &out->host, &out->port);
+    /* For nats-server a slash ends the address, so it would dial a part of such a login. */
+    if (u->login.at != NULL && memchr(u->login.at, '/', u->login.bytes) != NULL) return false;
+    out->user = url_decoded(a, u->user);
+    out->password = url_decoded(a, u->password);
+    if (u->port.at != NULL || out->port == 0)
+        return conf_value_host_port(a, arena_string(a, u->address), &out->host, &out->port);
+    if (u->host.bytes != 0) out->host = arena_string(a, u->host);
+    return true;
 }
 
 void conf_parse_cluster_listen(struct conf *c, const struct conf_node *n, void *to)
@@ -231,7 +203,8 @@ void conf_parse_cluster_listen(struct conf *c, const struct conf_node *n, void *
     struct route_url url = {0};
     const char *text;
     if (!conf_value_text(c, n, &text)) return;
-    if (!conf_parse_url(&c->arena, text_of(text), &url)) {
+    const struct url parts = url_split(text_of(text));
+    if (!conf_parse_url(&c->arena, &parts, &url)) {
         conf_value_error(c, n, "cluster: could not parse address string \"%s\"",
                          conf_value_shown_address(text));
         return;
@@ -247,7 +220,8 @@ static bool
 add_route(struct conf *c, const struct conf_node *n, struct text url, struct conf_cluster *cluster)
 {
     struct route_url route = {.port = ROUTE_PORT};
-    if (!conf_parse_url(&c->arena, url, &route) || route.port <= 0 ||
+    const struct url parts = url_split(url);
+    if (!conf_parse_url(&c->arena, &parts, &route) || route.port <= 0 ||
         (route.host != NULL && strlen(route.host) > HOST_BYTES_MAX)) {
         return false;
     }

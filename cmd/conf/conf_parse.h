@@ -4,6 +4,7 @@
 
 #include "broker/account/permissions.h"
 #include "cmd/conf/conf_value.h"
+#include "store/base/codec/url.h"
 
 void conf_parse_permissions(struct conf *c, const struct conf_node *n, void *to); /* permissions* */
 void conf_parse_accounts(struct conf *c, const struct conf_node *n, void *to);    /* conf */
@@ -26,4 +27,5 @@ void conf_parse_subjects(struct conf *c,
                          const struct conf_node *n,
                          struct permissions *p,
                          enum permissions_list list);
-bool conf_parse_url(struct arena *a, struct text text, struct route_url *out);
+/* Reads the login and address. If out->port is not 0, the URL may lack a port. */
+bool conf_parse_url(struct arena *a, const struct url *u, struct route_url *out);

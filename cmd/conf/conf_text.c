@@ -186,9 +186,3 @@ bool conf_text_among(const char *word, const char *words)
     }
     return false;
 }
-
-const char *conf_text_variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value == NULL || value[0] == 0 ? NULL : value;
-}

@@ -36,5 +36,3 @@ const char *conf_text_suspicion(const char *value, bool quoted);
 void conf_text_put_utf8(struct writer *w, uint32_t point);
 /* Returns whether the word is one of "a|b|c", in any case. NULL is none of them. */
 bool conf_text_among(const char *word, const char *words);
-/* Returns the value of an environment variable; NULL if it is not set or empty. */
-const char *conf_text_variable(const char *name);

@@ -9,6 +9,7 @@
 
 #include "broker/auth/claims.h"
 #include "cmd/conf/conf_lex.h"
+#include "store/base/codec/url.h"
 #include "store/base/duration.h"
 
 #define SECRET_KEY_CHARS_MIN 16 /* A seed that was cut short is still a secret. */
@@ -204,16 +205,10 @@ static bool port_number(const char *text, int64_t *port)
 bool conf_value_host_port(struct arena *a, const char *text, const char **host, int64_t *port)
 {
     if (port_number(text, port)) return true;
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL || !port_number(colon + 1, port)) return false;
-    struct text name = {.at = text, .bytes = (size_t)(colon - text)};
-    if (name.bytes >= 2 && text[0] == '[' && colon[-1] == ']') {
-        name.at++;
-        name.bytes -= 2;
-    } else if (memchr(name.at, ':', name.bytes) != NULL) {
-        return false; /* IPv6 without brackets: which of the colons is the port's? */
-    }
-    if (name.bytes != 0) *host = arena_string(a, name);
+    struct url u = url_split(text_of(text));
+    if (u.address.bytes != strlen(text) || u.port.at == NULL || u.ambiguous) return false;
+    if (!port_number(u.port.at, port)) return false;
+    if (u.host.bytes != 0) *host = arena_string(a, u.host);
     return true;
 }
 

@@ -12,6 +12,7 @@
 #include "cmd/conf/conf_show.h"
 #include "cmd/conf/conf_value.h"
 #include "cmd/ocis/ocis_front.h"
+#include "store/base/codec/url.h"
 #include "store/base/err.h"
 
 #define ADMIN "admin"
@@ -163,20 +164,14 @@ void ocis_show(const struct ocis *o, FILE *to)
 
 int ocis_health(struct ocis *o)
 {
-    char address[256];
-    snprintf(address, sizeof address, "%s", o->values[OCIS_DEBUG_ADDR].text);
-    char *port = strrchr(address, ':');
-    if (port == NULL) {
-        snprintf(o->error, sizeof o->error, "NATS_DEBUG_ADDR: '%s' has no port", address);
+    const char *address = o->values[OCIS_DEBUG_ADDR].text;
+    const struct url u = url_split(text_of(address));
+    if (u.port.at == NULL) {
+        snprintf(o->error, sizeof o->error, "NATS_DEBUG_ADDR: '%.255s' has no port", address);
         return E_MALFORMED;
     }
-    *port++ = 0;
-    char *host = address + (address[0] == '['); /* of IPv6 */
-    host[strcspn(host, "]")] = 0;
-    bool any = host[0] == 0 || strcmp(host, "0.0.0.0") == 0;
     struct writer body = {0};
-    int status = dial_http(any ? "127.0.0.1" : host, port,
-                           "GET /healthz HTTP/1.0\r\nHost: gannet\r\n\r\n", &body);
+    int status = dial_http(&u, "/healthz", NULL, &body);
     writer_free(&body);
     if (status == 200) return 0;
     if (status <= 0)

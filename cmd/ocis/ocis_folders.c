@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/conf/conf_text.h"
+#include "cmd/common/variable.h"
 
 static bool can(struct arena *a, int mode, const char *folder, const char *file)
 {
@@ -19,7 +19,7 @@ bool ocis_folders_has_store(struct arena *a, const char *store_dir)
 /* Returns $HOME/.ocis or $HOME/.opencloud with `below` appended; NULL without $HOME. */
 static const char *in_home(struct arena *a, const char *product, const char *below)
 {
-    const char *home = conf_text_variable("HOME");
+    const char *home = variable_value("HOME");
     return home == NULL ? NULL : arena_print(a, "%s/.%s%s", home, product, below);
 }
 
@@ -44,8 +44,8 @@ static const char *default_data(struct arena *a, const char *product)
 
 static void find_config(struct arena *a, struct ocis_folders *f)
 {
-    const char *ocis = conf_text_variable("OCIS_CONFIG_DIR");
-    const char *opencloud = conf_text_variable("OC_CONFIG_DIR");
+    const char *ocis = variable_value("OCIS_CONFIG_DIR");
+    const char *opencloud = variable_value("OC_CONFIG_DIR");
     bool ocis_named = ocis != NULL;
     f->opencloud = f->opencloud || opencloud != NULL;
     if (ocis == NULL) ocis = default_config(a, "ocis");
@@ -79,8 +79,8 @@ static const char *base_in_use(struct arena *a, const char *ocis, const char *op
 
 struct ocis_folders ocis_folders_find(struct arena *a, bool opencloud)
 {
-    const char *ocis_data = conf_text_variable("OCIS_BASE_DATA_PATH");
-    const char *opencloud_data = conf_text_variable("OC_BASE_DATA_PATH");
+    const char *ocis_data = variable_value("OCIS_BASE_DATA_PATH");
+    const char *opencloud_data = variable_value("OC_BASE_DATA_PATH");
     struct ocis_folders f = {.opencloud = opencloud || opencloud_data != NULL};
     find_config(a, &f);
     /* OpenCloud's name wins, because the systemd unit sets the other one as its default. */

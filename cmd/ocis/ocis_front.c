@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/conf/conf_value.h"
+#include "store/base/codec/url.h"
 #include "store/base/err.h"
 
 /* The settings that are members of the remote, or of its `tls`. */
@@ -36,37 +37,26 @@ bool ocis_front_is_front(const struct ocis *o)
     return is_set(o, OCIS_HUB);
 }
 
-static const char *percent_encoded(struct arena *a, const char *text)
-{
-    char *encoded = arena_alloc(a, 3 * strlen(text) + 1);
-    for (size_t i = 0; text[i] != '\0'; i++) {
-        (void)snprintf(encoded + 3 * i, 4, "%%%02X", (uint8_t)text[i]);
-    }
-    return encoded;
-}
-
 /* A URL without a login takes that of the variables, or else that of the URL before it. */
 static void add_urls(const struct ocis *o, struct conf *c, struct conf_node *remote)
 {
     const struct ocis_setting *hub = &o->values[OCIS_HUB];
     struct conf_node *urls = conf_node_add(c, remote, CONF_ARRAY, "urls", hub->origin);
     struct arena *a = &c->arena;
-    const char *scheme = "nats://";
+    const char *scheme = "nats";
     const char *login = "";
     if (is_set(o, OCIS_HUB_USER)) {
-        login = arena_print(a, "%s:%s@", percent_encoded(a, o->values[OCIS_HUB_USER].text),
-                            percent_encoded(a, o->values[OCIS_HUB_PASSWORD].text));
+        login = arena_print(a, "%s:%s@", url_encoded(a, text_of(o->values[OCIS_HUB_USER].text)),
+                            url_encoded(a, text_of(o->values[OCIS_HUB_PASSWORD].text)));
     }
     char *rest = arena_string(a, text_of(hub->text));
-    for (char *url; (url = strsep(&rest, ", ")) != NULL;) {
-        char *host = strstr(url, "://");
-        if (url[0] == '\0') continue;
-        host = host == NULL ? url : host + strlen("://");
-        if (host != url) scheme = arena_string(a, (struct text){url, (size_t)(host - url)});
-        char *sign = strrchr(host, '@');
-        if (sign != NULL) login = arena_string(a, (struct text){host, (size_t)(sign + 1 - host)});
+    for (char *text; (text = strsep(&rest, ", ")) != NULL;) {
+        const struct url u = url_split(text_of(text));
+        if (text[0] == '\0') continue;
+        if (u.scheme.at != NULL) scheme = arena_string(a, u.scheme);
+        if (u.login.at != NULL) login = arena_print(a, "%s@", arena_string(a, u.login));
         conf_node_add(c, urls, CONF_STRING, NULL, hub->origin)->text =
-            arena_print(a, "%s%s%s", scheme, login, sign != NULL ? sign + 1 : host);
+            arena_print(a, "%s://%s%s", scheme, login, u.location.at);
     }
 }
 

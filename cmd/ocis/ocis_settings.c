@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "cmd/common/variable.h"
 #include "cmd/conf/conf_text.h"
 #include "cmd/ocis/ocis_folders.h"
 #include "cmd/ocis/ocis_yaml.h"
@@ -271,7 +272,7 @@ bool ocis_settings_in_environment(void)
     static const char *const folders[] = {"OCIS_BASE_DATA_PATH", "OCIS_CONFIG_DIR",
                                           "OC_BASE_DATA_PATH", "OC_CONFIG_DIR"};
     for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
-        if (conf_text_variable(folders[i]) != NULL) return true;
+        if (variable_value(folders[i]) != NULL) return true;
     }
     return has_setting("");
 }
@@ -294,7 +295,7 @@ static int check_names(struct ocis *o)
 static void take_variable(struct ocis *o, size_t value, const char *name)
 {
     struct ocis_setting *s = &o->values[value];
-    const char *text = conf_text_variable(name);
+    const char *text = variable_value(name);
     /* Kubernetes sets NATS_NATS_PORT so for a service named nats-nats; ocis skips it, too. */
     if (text == NULL || (value == OCIS_PORT && strncmp(text, "tcp://", 6) == 0)) return;
     bool same = strcmp(s->text, text) == 0 || (ocis_settings_rows[value].type == OCIS_BOOL &&
@@ -310,7 +311,7 @@ static void read_environment(struct ocis *o)
 {
     /* The service's README names ENABLE_TLS, but its code does not read it. So this name can ask
      * for TLS, and cannot switch off what another source asks for. */
-    const char *enable = conf_text_variable("ENABLE_TLS");
+    const char *enable = variable_value("ENABLE_TLS");
     if (enable != NULL && bool_text(enable) != bool_text("false"))
         take_variable(o, OCIS_ENABLE_TLS, "ENABLE_TLS");
     for (size_t value = 0; value < OCIS_VALUES; value++) {
@@ -372,7 +373,7 @@ static int check_value(struct ocis *o, size_t value)
 int ocis_settings_read(struct ocis *o)
 {
     *o = (struct ocis){0};
-    bool opencloud = has_setting("OC_") || conf_text_variable("OC_URL") != NULL;
+    bool opencloud = has_setting("OC_") || variable_value("OC_URL") != NULL;
     const struct ocis_folders f = ocis_folders_find(&o->arena, opencloud);
     for (size_t value = 0; value < OCIS_VALUES; value++)
         o->values[value] =

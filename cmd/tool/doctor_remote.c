@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cmd/common/dial.h"
+#include "cmd/common/variable.h"
 #include "cmd/tool/tool_client.h"
 
 #define BAD_ADDRESS (-2)
@@ -35,31 +36,15 @@ static bool ask_system_account(const struct tool_login *login, struct writer *an
 
 /* ---- HTTP ---- */
 
-/* Returns the status as dial_http does. The address is HOST:PORT[/BASE], where an IPv6 host is in
- * brackets and an empty one is this machine. */
+/* Returns the status as dial_http does. The address is HOST:PORT[/BASE]. */
 static int get_status(const char *address, struct writer *answer)
 {
-    size_t bytes = strcspn(address, "/");
-    const char *colon = memrchr(address, ':', bytes);
-    if (colon == NULL || strpbrk(address, " \r\n?#@") != NULL) return BAD_ADDRESS;
-    struct text host = text_trim((struct text){address, (size_t)(colon - address)}, "[]");
-    struct text port = {colon + 1, (size_t)(address + bytes - colon - 1)};
-    struct text base = text_trim(text_of(address + bytes), "/");
-    if (host.bytes == 0 || text_equal(host, TEXT("0.0.0.0"))) host = TEXT("127.0.0.1");
-    if (host.bytes > 255 || port.bytes == 0 || port.bytes > 7 || base.bytes > 254)
+    const struct url u = url_split(text_of(address));
+    if (u.scheme.at != NULL || strpbrk(address, " \r\n?#@") != NULL) return BAD_ADDRESS;
+    if (u.host.bytes > 255 || u.port.bytes == 0 || u.port.bytes > 7 || u.path.bytes > 256)
         return BAD_ADDRESS;
-    if (strspn(port.at, "0123456789") < port.bytes) return -1; /* No name of a service. */
-    const char *token = getenv("NATS_DEBUG_TOKEN");
-    bool bearer = token != NULL && token[0] != '\0' && strpbrk(token, "\r\n") == NULL;
-    struct arena a = {0};
-    const char *name = arena_string(&a, host);
-    const char *request =
-        arena_print(&a, "GET %s%s/statusz HTTP/1.0\r\nHost: %s\r\n%s\r\n",
-                    base.bytes != 0 ? "/" : "", arena_string(&a, base), name,
-                    bearer ? arena_print(&a, "Authorization: Bearer %s\r\n", token) : "");
-    int status = dial_http(name, arena_string(&a, port), request, answer);
-    arena_free(&a);
-    return status;
+    if (strspn(u.port.at, "0123456789") < u.port.bytes) return -1; /* No name of a service. */
+    return dial_http(&u, "/statusz", variable_value("NATS_DEBUG_TOKEN"), answer);
 }
 
 static bool answered(const char *address, int status)
@@ -102,12 +87,11 @@ static bool ask_http_list(struct text list, struct writer *answer)
 
 bool doctor_remote_ask(struct tool_login *login, struct writer *answer)
 {
-    const char *debug_address = getenv("NATS_DEBUG_ADDR");
+    const char *debug_address = variable_value("NATS_DEBUG_ADDR");
     struct text url = text_of(login->url);
     if (login->url == NULL && login->context == NULL) {
-        bool set = debug_address != NULL && debug_address[0] != '\0';
-        return set ? answered(debug_address, get_status(debug_address, answer))
-                   : ask_usual_ports(login, answer);
+        if (debug_address == NULL) return ask_usual_ports(login, answer);
+        return answered(debug_address, get_status(debug_address, answer));
     }
     if (text_starts(url, TEXT("http://"))) return ask_http_list(url, answer);
     if (text_starts(url, TEXT("https://"))) {

@@ -16,6 +16,7 @@
 #include "cluster/net/tls_blocking.h"
 #include "cmd/common/dial.h"
 #include "cmd/tool/progress.h"
+#include "store/base/codec/url.h"
 #include "store/base/err.h"
 #include "store/base/json_out.h"
 #include "store/base/limits.h"
@@ -255,73 +256,28 @@ int tool_client_ask(struct tool_client *c,
 
 /* ---- connecting ---- */
 
-struct url {
-    char user[256], password[256], host[256], port[16];
+struct server {
+    const char *user, *password, *host, *port;
     bool tls;
 };
 
-/* %40 in a password is an @. */
-static bool url_part(char *out, size_t max, const char *from, size_t bytes)
+/* A URL without a login keeps the one that `s` has from the URL before it. */
+static bool server_parse(struct arena *a, struct text text, struct server *s)
 {
-    if (bytes >= max) return false;
-    for (size_t at = 0; at < bytes; at++) {
-        unsigned code;
-        if (from[at] == '%' && at + 2 < bytes && sscanf(from + at + 1, "%2x", &code) == 1) {
-            *out++ = (char)code;
-            at += 2;
-        } else {
-            *out++ = from[at];
-        }
+    const struct url u = url_split(text);
+    s->tls |= url_has_scheme(&u, "tls");
+    if (u.scheme.at != NULL && !url_has_scheme(&u, "nats") && !url_has_scheme(&u, "tls"))
+        return false;
+    if (u.login.at != NULL) {
+        s->user = url_decoded(a, u.user);
+        s->password = u.password.at == NULL ? "" : url_decoded(a, u.password);
     }
-    *out = 0;
-    return true;
+    s->host = url_decoded(a, u.host);
+    s->port = u.port.at == NULL ? "4222" : url_decoded(a, u.port);
+    return u.host.bytes != 0;
 }
 
-/* A URL without a login keeps the one that `u` has from the URL before it. */
-static bool url_parse(const char *text, struct url *u)
-{
-    u->tls |= strncmp(text, "tls://", 6) == 0;
-    const char *scheme = strstr(text, "://");
-    if (scheme != NULL) {
-        if (strncmp(text, "nats://", 7) != 0 && strncmp(text, "tls://", 6) != 0) return false;
-        text = scheme + 3;
-    }
-    const char *at = strrchr(text, '@');
-    (void)snprintf(u->port, sizeof u->port, "4222");
-    if (at != NULL) {
-        u->password[0] = 0;
-        const char *colon = memchr(text, ':', (size_t)(at - text));
-        const char *user_end = colon == NULL ? at : colon;
-        if (!url_part(u->user, sizeof u->user, text, (size_t)(user_end - text))) return false;
-        if (colon != NULL &&
-            !url_part(u->password, sizeof u->password, colon + 1, (size_t)(at - colon - 1)))
-            return false;
-        text = at + 1;
-    }
-    size_t end = strcspn(text, "/");
-    const char *close = text[0] == '[' ? memchr(text, ']', end) : NULL;
-    const char *port = memrchr(text, ':', end);
-    if (close != NULL && port != NULL && port < close) port = NULL;
-    size_t host = port == NULL ? end : (size_t)(port - text);
-    if (port != NULL && !url_part(u->port, sizeof u->port, port + 1, end - host - 1)) return false;
-    if (close != NULL)
-        return url_part(u->host, sizeof u->host, text + 1, (size_t)(close - text) - 1);
-    return host != 0 && url_part(u->host, sizeof u->host, text, host);
-}
-
-/* Returns the length of the first URL of a list. A password may hold a comma. */
-static size_t url_bytes(const char *list)
-{
-    for (const char *at = strchr(list, ','); at != NULL; at = strchr(at + 1, ',')) {
-        const char *next = at + 1 + strspn(at + 1, " ");
-        bool scheme = strncmp(next, "nats://", 7) == 0 || strncmp(next, "tls://", 6) == 0;
-        bool in_login = strchr(list, '@') > at;
-        if (scheme || !in_login) return (size_t)(at - list);
-    }
-    return strlen(list);
-}
-
-static int client_dial(struct tool_client *c, const struct url *u)
+static int client_dial(struct tool_client *c, const struct server *u)
 {
     int unknown = 0;
     c->fd = dial_tcp(u->host, u->port, DIAL_WAIT_S, SOCKET_WAIT_S, &unknown);
@@ -367,7 +323,7 @@ static int client_info(struct tool_client *c, struct arena *a, struct info *info
     return 0;
 }
 
-static int client_start_tls(struct tool_client *c, const struct tool_login *l, const struct url *u)
+static int client_start_tls(struct tool_client *c, const struct tool_login *l, const struct server *u)
 {
     struct tls_blocking_options o = {
         .host = u->host, .ca = l->tlsca, .cert = l->tlscert, .key = l->tlskey};
@@ -379,7 +335,7 @@ static int client_start_tls(struct tool_client *c, const struct tool_login *l, c
 
 static int client_connect(struct tool_client *c,
                           const struct tool_login *l,
-                          const struct url *u,
+                          const struct server *u,
                           struct text nonce)
 {
     const char *user = l->user != NULL ? l->user : u->user;
@@ -415,7 +371,7 @@ static int client_connect(struct tool_client *c,
 }
 
 /* Reads INFO, starts TLS if either side asks for it, and queues CONNECT. */
-static int client_handshake(struct tool_client *c, const struct tool_login *l, const struct url *u)
+static int client_handshake(struct tool_client *c, const struct tool_login *l, const struct server *u)
 {
     struct arena a = {0};
     struct info info = {.max_payload = MIB(1)};
@@ -447,7 +403,7 @@ static int client_greet(struct tool_client *c)
     return 0;
 }
 
-static int login_at(struct tool_client *c, const struct tool_login *login, const struct url *u)
+static int login_at(struct tool_client *c, const struct tool_login *login, const struct server *u)
 {
     uint64_t id = 0;
     char subject[80];
@@ -468,28 +424,32 @@ static int login_at(struct tool_client *c, const struct tool_login *login, const
     return rc;
 }
 
-int tool_client_login(struct tool_client *c, const struct tool_login *login)
+static int login_at_any(struct tool_client *c, const struct tool_login *login, struct arena *a)
 {
-    struct url u = {0};
+    struct server server = {.user = "", .password = ""};
     char errors[sizeof c->error] = "";
-    for (const char *rest = login->url;; rest += strspn(rest, ", ")) {
-        size_t bytes = url_bytes(rest), used = strlen(errors);
-        char *url = text_dup((struct text){rest, bytes});
-        bool valid = url_parse(url, &u);
-        free(url);
-        if (!valid) {
+    for (struct text rest = text_of(login->url);;) {
+        size_t used = strlen(errors);
+        if (!server_parse(a, tool_options_next_url(&rest), &server)) {
             *c = (struct tool_client){.fd = -1, .host = "the address"};
             return client_fail(c, E_INVAL, "not nats://[user:password@]host:port", "");
         }
-        int rc = login_at(c, login, &u);
+        int rc = login_at(c, login, &server);
         if (rc == 0) return 0;
         (void)snprintf(errors + used, sizeof errors - used, "%s%.1000s", used == 0 ? "" : "; ",
                        c->error);
         memcpy(c->error, errors, sizeof errors);
-        rest += bytes;
-        if (rest[strspn(rest, ", ")] == 0) return rc;
+        if (rest.bytes == 0) return rc;
         tool_client_close(c);
     }
+}
+
+int tool_client_login(struct tool_client *c, const struct tool_login *login)
+{
+    struct arena a = {0};
+    int rc = login_at_any(c, login, &a);
+    arena_free(&a);
+    return rc;
 }
 
 void tool_client_close(struct tool_client *c)

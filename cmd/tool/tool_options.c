@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/common/variable.h"
 #include "store/base/arena.h"
+#include "store/base/codec/url.h"
 #include "store/base/file.h"
 
 #define AT(field) offsetof(struct tool_login, field)
@@ -73,20 +75,36 @@ void tool_options_help(FILE *to)
     (void)fprintf(to, "  %-20s start with the TLS handshake\n", "--tlsfirst");
 }
 
+struct text tool_options_next_url(struct text *list)
+{
+    struct text url = *list;
+    const char *sign = url.bytes == 0 ? NULL : memchr(url.at, '@', url.bytes);
+    for (url.bytes = 0; url.bytes < list->bytes; url.bytes++) {
+        const char *at = url.at + url.bytes;
+        if (*at != ',') continue;
+        struct text next = text_trim((struct text){at + 1, list->bytes - url.bytes - 1}, " ");
+        bool scheme = text_starts(next, TEXT("nats://")) || text_starts(next, TEXT("tls://"));
+        if (scheme || sign == NULL || sign < at) break;
+    }
+    if (url.bytes != 0) *list = (struct text){url.at + url.bytes, list->bytes - url.bytes};
+    while (list->bytes != 0 && (list->at[0] == ',' || list->at[0] == ' '))
+        *list = (struct text){list->at + 1, list->bytes - 1};
+    return url;
+}
+
 /* Takes from a weaker source what is still open. It never mixes two logins: only a user's name may
  * get its password from elsewhere. As in 0.2.0, GANNET_USER and GANNET_PASSWORD also go with a
  * file, which an auth callout may need. `gannet`: the source is the GANNET_ variables. */
 static void fill(struct tool_login *l, struct tool_login *weaker, bool gannet)
 {
-    const char *login = l->url == NULL ? NULL : strstr(l->url, "://");
-    login = login == NULL ? l->url : login + strlen("://");
-    const char *sign = login == NULL ? NULL : strchr(login, '@');
-    bool named = l->user != NULL || sign != NULL;
-    bool complete = l->token != NULL || (named && l->password != NULL) ||
-                    (sign != NULL && memchr(login, ':', (size_t)(sign - login)) != NULL);
+    struct url u = {0};
+    for (struct text urls = text_of(l->url); urls.bytes != 0 && u.login.at == NULL;)
+        u = url_split(tool_options_next_url(&urls));
+    bool named = l->user != NULL || u.login.at != NULL;
+    bool complete = l->token != NULL || (named && l->password != NULL) || u.password.at != NULL;
     bool has_file = l->creds != NULL || l->nkey != NULL;
     /* A name without a password in a URL may be a token. */
-    complete |= !gannet && (has_file || (sign != NULL && l->user == NULL));
+    complete |= !gannet && (has_file || (u.login.at != NULL && l->user == NULL));
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         bool is_open = row->at == AT(password) || (!named && (row->at == AT(user) || !has_file));
         if (row->credential && (complete || !is_open)) continue;
@@ -100,7 +118,7 @@ static void fill_from_variables(struct tool_login *l, bool gannet)
     struct tool_login given = {0};
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         const char *name = gannet ? row->gannet_variable : row->nats_variable;
-        *field_of(&given, row) = unless_empty(getenv(name));
+        *field_of(&given, row) = variable_value(name);
     }
     /* With NATS_URL, the other variables of `nats` are meant for that server. */
     if (!gannet && l->url != NULL && given.url != NULL && strcmp(l->url, given.url) != 0) return;
@@ -118,7 +136,7 @@ static const char *below_home(const char *path)
 
 static const char *contexts_folder(void)
 {
-    const char *config = unless_empty(getenv("XDG_CONFIG_HOME"));
+    const char *config = variable_value("XDG_CONFIG_HOME");
     return arena_print(&texts, "%s/nats", config != NULL ? config : below_home("~/.config"));
 }
 

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "store/base/text.h"
+
 /* How a tool reaches a server and logs in. Each is NULL if it was not given. */
 struct tool_login {
     const char *name;            /* The connection's name, for monitoring. */
@@ -28,3 +30,5 @@ int tool_options_take(struct tool_login *l, const char *prefix, int count, char 
 bool tool_options_finish(struct tool_login *l, bool environment);
 /* Prints the help for the options of this file. */
 void tool_options_help(FILE *to);
+/* Takes the first URL off a list with commas between them. A password may hold a comma. */
+struct text tool_options_next_url(struct text *list);

@@ -8,7 +8,8 @@
 #include <string.h>
 
 #include "cmd/tool/command_line.h"
-#include "cmd/tool/import/import_info.h"
+#include "cmd/tool/js_answer.h"
+#include "cmd/tool/tool_client.h"
 #include "cmd/tool/tools.h"
 #include "store/base/codec/header.h"
 #include "store/base/err.h"
@@ -46,32 +47,31 @@ static int ask(struct job *j,
                uint64_t seq,
                const char *key,
                struct text subject,
-               struct import_answer *out)
+               struct js_answer *out)
 {
     struct json_out json;
     json_out_begin(&json);
     if (key != NULL) json_out_u64(&json, "seq", seq);
     if (key != NULL) json_out_text(&json, key, subject);
-    *out = (struct import_answer){0};
+    *out = (struct js_answer){0};
     const char *to = arena_print(&j->arena, "$JS.API.STREAM.%s.%s", verb, j->stream);
-    int rc =
-        tool_client_ask(&j->client, &j->arena, to, json_out_end(&json), &import_answer_table, out);
+    int rc = tool_client_ask(&j->client, &j->arena, to, json_out_end(&json), &js_answer_table, out);
     json_out_free(&json);
     return rc;
 }
 
-static const char *reason_of(const struct import_answer *answer)
+static const char *reason_of(const struct js_answer *answer)
 {
-    const struct import_error *e = answer->error;
+    const struct js_answer_error *e = answer->error;
     return e != NULL && e->description.at != NULL ? e->description.at : "unexpected answer";
 }
 
-static bool is_gone(const struct import_answer *answer)
+static bool is_gone(const struct js_answer *answer)
 {
     return answer->error != NULL && answer->error->err_code == JS_NO_MESSAGE_FOUND;
 }
 
-static int fail(struct job *j, const struct import_answer *answer)
+static int fail(struct job *j, const struct js_answer *answer)
 {
     (void)snprintf(j->client.error, sizeof j->client.error, "%.255s: %.500s", j->stream,
                    reason_of(answer));
@@ -94,7 +94,7 @@ static bool chosen(const struct job *j, struct text header)
 static int send_back(struct job *j, const struct store_msg *letter)
 {
     struct text subject = header_find(letter->header, choice_headers[BY_SUBJECT]);
-    struct import_answer answer = {0};
+    struct js_answer answer = {0};
     if (j->dry_run) {
         printf("%" PRIu64 " %.*s\n", letter->seq, (int)subject.bytes, subject.at);
     } else {
@@ -113,7 +113,7 @@ static int send_back(struct job *j, const struct store_msg *letter)
 
 static int redrive(struct job *j)
 {
-    struct import_answer answer;
+    struct js_answer answer;
     int rc = ask(j, "INFO", 0, NULL, TEXT(""), &answer);
     if (rc != 0 || answer.state == NULL) return rc != 0 ? rc : fail(j, &answer);
     if (j->last > answer.state->last_seq) j->last = answer.state->last_seq;

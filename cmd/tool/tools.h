@@ -5,7 +5,6 @@
 int tool_backup(int argc, char **argv);
 int tool_doctor(int argc, char **argv);
 int tool_failover(int argc, char **argv);
-int tool_import(int argc, char **argv);
 int tool_level(int argc, char **argv);
 int tool_redrive(int argc, char **argv);
 int tool_restore(int argc, char **argv);

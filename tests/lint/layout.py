@@ -15,6 +15,7 @@ def below(top: str, names: str) -> list[str]:
 
 # In each list, a folder may use itself and the folders after it.
 ENGINE_ORDER = below("broker/js", "api consumer stream common codec")
+CMD_ORDER = below("cmd", "ocis tool/import tool conf node common")
 # The folders of these lists share their structs through one header, so only calls are checked, not includes.
 CALL_ORDERS = [
     below("store/state", "stream consumer paged common config command")
@@ -68,6 +69,10 @@ def against_order(files: list[str], order: list[str], includes: bool) -> Iterato
 
 def check_engine_order(files: list[str]) -> Iterator[Finding]:
     yield from against_order(files, ENGINE_ORDER, includes=True)
+
+
+def check_cmd_order(files: list[str]) -> Iterator[Finding]:
+    yield from against_order(files, CMD_ORDER, includes=True)
 
 
 def check_call_order(files: list[str]) -> Iterator[Finding]:

@@ -35,8 +35,8 @@ static int read_states(struct comparison *c)
 
 static int messages_differ(struct comparison *c)
 {
-    const struct import_state *from = c->from.stream.state;
-    const struct import_state *to = c->to.stream.state;
+    const struct js_answer_state *from = c->from.stream.state;
+    const struct js_answer_state *to = c->to.stream.state;
     bool dropped = to->last_seq == from->last_seq && to->messages < from->messages;
     return import_server_fail(c->to.server,
                               "the target has %" PRIu64 " messages up to %" PRIu64
@@ -50,11 +50,11 @@ static int compare_messages(struct comparison *c)
 {
     int rc = read_states(c);
     if (rc != 0) return rc;
-    const struct import_state from_first = *c->from.stream.state;
-    const struct import_state to_first = *c->to.stream.state;
+    const struct js_answer_state from_first = *c->from.stream.state;
+    const struct js_answer_state to_first = *c->to.stream.state;
     for (int poll = 0; rc == 0; poll++) {
-        const struct import_state *from = c->from.stream.state;
-        const struct import_state *to = c->to.stream.state;
+        const struct js_answer_state *from = c->from.stream.state;
+        const struct js_answer_state *to = c->to.stream.state;
         if (from->last_seq == to->last_seq && from->messages <= to_first.messages &&
             to->messages <= from_first.messages)
             return 0;
@@ -87,8 +87,8 @@ static int compare_first_message(struct comparison *c)
 /* Positions before the first or after the last message are equivalent. */
 static stream_seq within_stream(const struct comparison *c, stream_seq seq)
 {
-    const struct import_state *from = c->from.stream.state;
-    const struct import_state *to = c->to.stream.state;
+    const struct js_answer_state *from = c->from.stream.state;
+    const struct js_answer_state *to = c->to.stream.state;
     stream_seq first = from->first_seq > to->first_seq ? from->first_seq : to->first_seq;
     if (seq < first) seq = first - 1;
     return seq < from->last_seq ? seq : from->last_seq;

@@ -155,7 +155,7 @@ static int find_start(struct start_search *s, stream_seq to, stream_seq *floor)
 static bool position_hidden(const struct start_search *s)
 {
     const struct import_info *c = s->consumer;
-    const struct import_state *state = s->stream->state;
+    const struct js_answer_state *state = s->stream->state;
     return c->delivered->stream_seq == 0 && state->first_ts <= c->created &&
            c->num_pending < state->messages;
 }

@@ -23,7 +23,7 @@ struct info_config {
     bool allow_msg_ttl;
 };
 struct page {
-    struct import_error *error;
+    struct js_answer_error *error;
     uint64_t total;
     struct json_in_list streams, consumers, missing;
 };
@@ -33,25 +33,18 @@ static const struct json_in_field position_rows[] = {
     JSON_IN(import_position, stream_seq, U64),
 };
 static const struct json_in_table position_table = JSON_IN_TABLE(import_position, position_rows);
-static const struct json_in_field state_rows[] = {
-    JSON_IN(import_state, messages, U64),  JSON_IN(import_state, bytes, U64),
-    JSON_IN(import_state, first_seq, U64), JSON_IN(import_state, first_ts, TIME),
-    JSON_IN(import_state, last_seq, U64),  JSON_IN(import_state, num_deleted, U64),
-    JSON_IN(import_state, deleted, I64S),
-};
-static const struct json_in_table state_table = JSON_IN_TABLE(import_state, state_rows);
 static const struct json_in_field cluster_rows[] = {
     JSON_IN(import_cluster, name, TEXT),
     JSON_IN(import_cluster, leader, TEXT),
 };
 static const struct json_in_table cluster_table = JSON_IN_TABLE(import_cluster, cluster_rows);
 static const struct json_in_field info_rows[] = {
-    JSON_IN(import_info, error, OBJECT, .table = &import_error_table),
+    JSON_IN(import_info, error, OBJECT, .table = &js_answer_error_table),
     JSON_IN(import_info, name, TEXT),
     JSON_IN(import_info, config, RAW),
     JSON_IN(import_info, created, TIME),
     JSON_IN(import_info, cluster, OBJECT, .table = &cluster_table),
-    JSON_IN(import_info, state, OBJECT, .table = &state_table),
+    JSON_IN(import_info, state, OBJECT, .table = &js_answer_state_table),
     JSON_IN(import_info, delivered, OBJECT, .table = &position_table),
     JSON_IN(import_info, ack_floor, OBJECT, .table = &position_table),
     JSON_IN(import_info, num_ack_pending, U64),
@@ -67,28 +60,13 @@ static const struct json_in_field config_rows[] = {
 };
 static const struct json_in_table config_table = JSON_IN_TABLE(info_config, config_rows);
 static const struct json_in_field page_rows[] = {
-    JSON_IN(page, error, OBJECT, .table = &import_error_table),
+    JSON_IN(page, error, OBJECT, .table = &js_answer_error_table),
     JSON_IN(page, total, U64),
     JSON_IN(page, streams, OBJECTS, .table = &import_info_table),
     JSON_IN(page, consumers, OBJECTS, .table = &import_info_table),
     JSON_IN(page, missing, TEXTS),
 };
 static const struct json_in_table page_table = JSON_IN_TABLE(page, page_rows);
-static const struct json_in_field message_rows[] = {
-    JSON_IN(store_msg, seq, U64),
-    JSON_IN_AS("time", store_msg, time_ns, JSON_IN_TIME),
-    JSON_IN(store_msg, subject, TEXT),
-    JSON_IN_AS("hdrs", store_msg, header, JSON_IN_BASE64),
-    JSON_IN_AS("data", store_msg, body, JSON_IN_BASE64),
-};
-static const struct json_in_table message_table = {
-    "got_message", message_rows, ARRAY_COUNT(message_rows), sizeof(struct store_msg)};
-static const struct json_in_field answer_rows[] = {
-    JSON_IN(import_answer, error, OBJECT, .table = &import_error_table),
-    JSON_IN(import_answer, message, OBJECT, .table = &message_table),
-    JSON_IN(import_answer, state, OBJECT, .table = &state_table),
-};
-const struct json_in_table import_answer_table = JSON_IN_TABLE(import_answer, answer_rows);
 
 /* Fills in the members that derive from the others. */
 static void complete(struct arena *a, struct import_info *info)
@@ -240,14 +218,14 @@ int import_info_message(struct import_server *s,
                         struct text filter,
                         struct store_msg *out)
 {
-    struct import_answer answer = {0};
+    struct js_answer answer = {0};
     struct json_out j;
     json_out_begin(&j);
     json_out_u64(&j, "seq", from);
     json_out_text(&j, "next_by_subj", filter);
     struct import_request r = {.subject = arena_print(a, "$JS.API.STREAM.MSG.GET.%s", stream),
                                .body = arena_string(a, json_out_end(&j)),
-                               .table = &import_answer_table};
+                               .table = &js_answer_table};
     json_out_free(&j);
     int rc = import_server_ask(s, a, &r, &answer);
     if (s->error_code == JS_NO_MESSAGE_FOUND) {

@@ -5,11 +5,6 @@
 #include "cmd/tool/import/import_server.h"
 #include "store/store.h"
 
-struct import_state {
-    uint64_t messages, bytes, first_seq, last_seq, num_deleted;
-    int64_t first_ts;
-    struct json_in_list deleted; /* int64_t */
-};
 struct import_position {
     uint64_t consumer_seq, stream_seq;
 };
@@ -18,14 +13,14 @@ struct import_cluster {
 };
 /* A stream or a consumer. No pointer but `error` is NULL. */
 struct import_info {
-    struct import_error *error;
+    struct js_answer_error *error;
     struct text name; /* Ends in NUL. Empty if it is not a valid name. */
     bool known;       /* Its leader has answered. Otherwise only the name is reliable. */
     struct text config;
     int64_t created;
     struct import_cluster *cluster;
     /* Members of a stream. */
-    struct import_state *state;
+    struct js_answer_state *state;
     bool work_queue, message_ttls;
     /* Members of a consumer. */
     struct import_position *delivered, *ack_floor;
@@ -36,13 +31,7 @@ struct import_list {
     struct import_info *at; /* Sorted by name. */
     size_t count;
 };
-/* The answer to a request about a stream or one of its messages. A missing member is NULL. */
-struct import_answer {
-    struct import_error *error;
-    struct store_msg *message;
-    struct import_state *state;
-};
-extern const struct json_in_table import_info_table, import_answer_table;
+extern const struct json_in_table import_info_table;
 
 /* Lists the streams, or with a stream's name its consumers. Those on a node that is down, or
  * without a leader, are listed too. */

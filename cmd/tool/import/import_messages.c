@@ -161,7 +161,7 @@ static int get_one(struct import_messages *m, const struct import_info *stream)
 
 int import_messages_copy(struct import_messages *m, const struct import_info *stream)
 {
-    const struct import_state *state = stream->state;
+    const struct js_answer_state *state = stream->state;
     int credit = stream->work_queue ? 0 : READER_CREDIT;
     int rc = 0;
     m->progress.total = state->bytes;

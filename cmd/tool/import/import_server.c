@@ -20,12 +20,6 @@
 #define RESEND_MS 2000
 #define ANSWER_MIN_MS 6000 /* A nats-server's list waits 4 s for a node that is down. */
 
-static const struct json_in_field error_rows[] = {
-    JSON_IN(import_error, err_code, U64),
-    JSON_IN(import_error, description, TEXT),
-};
-const struct json_in_table import_error_table = JSON_IN_TABLE(import_error, error_rows);
-
 int import_server_open(struct import_server *s)
 {
     int rc = tool_client_login(&s->client, &s->login);
@@ -50,7 +44,7 @@ int import_server_fail(struct import_server *s, const char *format, ...)
     return E_DENIED;
 }
 
-int import_server_refused(struct import_server *s, const struct import_error *error)
+int import_server_refused(struct import_server *s, const struct js_answer_error *error)
 {
     const char *why = error->description.at == NULL ? "refused" : error->description.at;
     s->error_code = error->err_code;
@@ -144,7 +138,7 @@ static int decode(struct import_server *s,
     memset(out, 0, r->table->bytes);
     if (json_in_decode(a, m->body, r->table, out, &result) != 0)
         return import_server_fail(s, "%.200s: %.280s", r->subject, result.error);
-    const struct import_error *error = *(struct import_error **)out;
+    const struct js_answer_error *error = *(struct js_answer_error **)out;
     return error == NULL ? 0 : import_server_refused(s, error);
 }
 

@@ -3,6 +3,7 @@
  * A call that fails leaves the reason in client.error. */
 #pragma once
 
+#include "cmd/tool/js_answer.h"
 #include "cmd/tool/progress.h"
 #include "cmd/tool/restore_client.h"
 #include "cmd/tool/tool_client.h"
@@ -18,12 +19,6 @@ struct import_server {
 };
 
 /* The struct that an answer is decoded into begins with a pointer to this. */
-struct import_error {
-    uint64_t err_code;
-    struct text description;
-};
-extern const struct json_in_table import_error_table;
-
 struct import_request {
     const char *subject, *body;
     const struct json_in_table *table;
@@ -45,6 +40,6 @@ NODISCARD int import_server_next(struct import_server *s, int64_t until_ms, stru
  * error, if the patience is used up. */
 bool import_server_retry(struct import_server *s, int64_t since_ms);
 /* Sets the error and its code from JetStream's answer, and returns E_DENIED. */
-int import_server_refused(struct import_server *s, const struct import_error *error);
+int import_server_refused(struct import_server *s, const struct js_answer_error *error);
 /* Sets the error, and returns E_DENIED. */
 int import_server_fail(struct import_server *s, const char *format, ...) PRINTF_LIKE(2, 3);

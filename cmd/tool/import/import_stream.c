@@ -49,8 +49,8 @@ static int ask_source(struct copy *c, bool deleted)
 /* Replaces the JSON with which the target has refused the restore by a sentence. */
 static void explain_refusal(struct copy *c)
 {
-    struct import_error error = {0};
-    if (json_in_decode(&c->arena, c->restore.refusal, &import_error_table, &error, NULL) == 0)
+    struct js_answer_error error = {0};
+    if (json_in_decode(&c->arena, c->restore.refusal, &js_answer_error_table, &error, NULL) == 0)
         (void)import_server_refused(&c->import->to, &error);
 }
 
@@ -74,7 +74,7 @@ static int copy_begin(struct copy *c, const struct import_info *stream, bool res
 /* ---- messages ---- */
 
 /* Waits until the target has applied all records, and has removed the messages before `first`. */
-static int ask_target(struct copy *c, stream_seq first, struct import_state *out)
+static int ask_target(struct copy *c, stream_seq first, struct js_answer_state *out)
 {
     struct import_server *to = &c->import->to;
     for (int64_t progress_ms = 0;;) {
@@ -97,13 +97,13 @@ static int ask_target(struct copy *c, stream_seq first, struct import_state *out
 static int copy_round(struct copy *c, bool prune)
 {
     struct import *im = c->import;
-    struct import_state there = {0};
+    struct js_answer_state there = {0};
     stream_seq last = c->stream.state->last_seq;
     int64_t created = c->stream.created;
     int rc = import_messages_copy(&c->messages, &c->stream);
     if (rc == 0) rc = ask_source(c, prune);
     if (rc != 0) return rc;
-    const struct import_state *state = c->stream.state;
+    const struct js_answer_state *state = c->stream.state;
     if (c->stream.created != created)
         return import_server_fail(&im->from, "was deleted and created again during the import");
     if (state->last_seq != last) {
@@ -225,7 +225,7 @@ static int copy_finish(struct copy *c)
         rc = copy_consumer(c, &consumers.at[i]);
     }
     if (rc != 0) return rc;
-    const struct import_state *state = c->stream.state;
+    const struct js_answer_state *state = c->stream.state;
     backup_put_end(&c->restore.out, state->last_seq,
                    c->stream.message_ttls ? BACKUP_UNCOUNTED : state->messages);
     rc = restore_client_end(&c->restore);

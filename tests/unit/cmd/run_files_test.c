@@ -14,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cmd/run_files.h"
+#include "cmd/common/run_files.h"
 #include "cmd/signals.h"
 #include "cmd/tool/tool_signal.h"
 #include "store/base/err.h"

@@ -1,6 +1,6 @@
 /* run_files.c - see run_files.h. Written beside and renamed, so that whoever waits for the file to
  * appear never reads half of it. */
-#include "cmd/run_files.h"
+#include "cmd/common/run_files.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,6 +5,8 @@
  * the source. With --follow it first repeats a pass that copies new messages only. SIGUSR1 starts
  * the cut-over: the passes end as soon as one finds nothing new, so little is left to copy while
  * the clients are down. */
+#include "cmd/tool/import/tool_import.h"
+
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
