@@ -82,6 +82,7 @@ enum {
     LEVEL_LEASES = 5,           /* Read leases, and the file that notes them (raft/peers/lease.h). */
 
     /* Version 0.4.0 */
+    LEVEL_HOLDERS = 6,          /* A delivery names the front that gets it (js/consumer/recall.h). */
     LEVEL_REDRIVE_CHECKS = 6,   /* A redrive refuses published letters and outdated values. */
     LEVEL_RESTORE_DELETION = 6, /* A restore carries the deletion of an account's JWT over. */
     LEVEL_RESTORE_CANCELLED = 6, /* A cancelled schedule stays cancelled in a restore. */

@@ -18,7 +18,8 @@
  *                                text32 config, u16 changes of filters, while it is counted (level 2) u64 from,
  *                                u64 to of what isn't yet, and (level 4) i64 expired, u64 revive from;
  *                                pending, without the paged ones: u32 count, each varint distance
- *                                of sseq, cseq, first_cseq, deliveries (0: level 3), i64 time, i64 delay
+ *                                of sseq, cseq, first_cseq, deliveries (0: level 3; level 6: plus 2^32 if a
+ *                                u64 holder follows), i64 time, i64 delay
  *   l u32 stream u32 consumer    u32 count, varint distances: last_per_subject, written when it changes
  *   u u32 stream u32 consumer    level 4: given_up.h, without the paged ones, written when it changes
  *   h u32 stream u32 consumer    level 5: u64 order token, then held.h without the paged ones

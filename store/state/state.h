@@ -49,6 +49,7 @@ struct state_delivery {
     uint64_t request;
     const struct state_item *items;
     size_t count;
+    uint64_t holder; /* As in command_deliver. */
 };
 
 /* What a stream republishes when a message was stored. */

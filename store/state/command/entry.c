@@ -201,7 +201,8 @@ void entry_put_deliver(struct writer *w,
     enum command_type type = COMMAND_DELIVER;
     if (c->next) type = COMMAND_DELIVER_NEXT;
     if (c->ahead) type = COMMAND_DELIVER_AHEAD;
-    size_t at = begin(w, type, c->token != 0 ? LEVEL_KEY_ORDER : LEVEL_FIRST, c);
+    uint8_t level = c->token != 0 ? LEVEL_KEY_ORDER : LEVEL_FIRST;
+    size_t at = begin(w, type, c->holder != 0 ? LEVEL_HOLDERS : level, c);
     put_seqs(w, fresh, c->fresh_count);
     put_seqs(w, again, c->again_count);
     if (c->token != 0) {
@@ -209,6 +210,7 @@ void entry_put_deliver(struct writer *w,
         writer_u64(w, c->token);
         put_seqs(w, c->passed_seqs, c->passed_count);
     }
+    if (c->holder != 0) writer_u64(w, c->holder);
     writer_close32(w, at);
 }
 
@@ -389,11 +391,15 @@ static void get_deliver_lists(struct reader *r, struct command_deliver *out)
 {
     out->fresh = get_seqs(r, &out->fresh_count);
     out->again = get_seqs(r, &out->again_count);
+    if (reader_left(r) > sizeof out->holder) {
+        out->expect_token = reader_u64(r);
+        out->token = reader_u64(r);
+        out->passed = get_seqs(r, &out->passed_count);
+        if (out->token == 0) r->bad = true;
+    }
     if (reader_left(r) == 0) return;
-    out->expect_token = reader_u64(r);
-    out->token = reader_u64(r);
-    out->passed = get_seqs(r, &out->passed_count);
-    if (out->token == 0) r->bad = true;
+    out->holder = reader_u64(r);
+    if (out->holder == 0) r->bad = true;
 }
 
 int entry_next_schedule(struct command_fire *c, struct schedule_item *out)

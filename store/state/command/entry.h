@@ -161,6 +161,7 @@ struct command_deliver {
     struct reader passed;
     const stream_seq *passed_seqs; /* To encode. */
     uint32_t passed_count;
+    uint64_t holder; /* Level 6, if it is not 0: the front that gets the messages. */
 };
 enum ack_kind {
     ACK_ACK,

@@ -581,6 +581,7 @@ void consumer_redeliver(struct consumer *c, struct consumer_pending *p, int64_t 
     if (!BUG(REDELIVERY_LOST)) p->deliveries++;
     p->time_ns = now_ns;
     p->delay_ns = -1;
+    p->holder = 0;
     pending_put(&c->pending, *p);
 }
 

@@ -90,6 +90,8 @@ void rows_drop_consumer(struct consumer *c)
 
 /* ---- writing ---- */
 
+#define HAS_HOLDER (UINT64_C(1) << 32) /* In a row's count of deliveries. */
+
 static void save_pending(struct writer *w, const struct pending *set, bool paged_too)
 {
     stream_seq last = 0;
@@ -98,7 +100,9 @@ static void save_pending(struct writer *w, const struct pending *set, bool paged
         writer_varint(w, p->sseq - last);
         writer_varint(w, p->cseq);
         writer_varint(w, p->first_cseq);
-        writer_varint(w, p->deliveries);
+        bool held = p->holder != 0 && !paged_too; /* No front outlasts a restore. */
+        writer_varint(w, p->deliveries | (held ? HAS_HOLDER : 0));
+        if (held) writer_u64(w, p->holder);
         writer_i64(w, p->time_ns);
         writer_i64(w, p->delay_ns);
         last = p->sseq;
@@ -138,7 +142,9 @@ static void load_pending(struct consumer *c, struct reader *r, uint32_t level)
         struct consumer_pending p = {.sseq = last + reader_varint(r)};
         p.cseq = reader_varint(r);
         p.first_cseq = reader_varint(r);
-        p.deliveries = (uint32_t)reader_varint(r);
+        uint64_t deliveries = reader_varint(r);
+        p.deliveries = (uint32_t)deliveries;
+        if ((deliveries & HAS_HOLDER) != 0) p.holder = reader_u64(r);
         p.time_ns = reader_i64(r);
         p.delay_ns = reader_i64(r);
         if (p.sseq <= last || (p.deliveries == 0 && level < LEVEL_UNSENT)) r->bad = true;

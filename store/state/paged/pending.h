@@ -27,6 +27,7 @@ struct consumer_pending {
     int64_t delay_ns;    /* Due at time_ns plus this; -1 if ack_wait or backoff applies. */
     uint32_t deliveries; /* 0 if no client has received it yet. */
     bool hole;           /* Only inside a page: the message was removed. */
+    uint64_t holder;     /* Level 6: the front that got the latest delivery; 0 for none. */
 };
 
 enum pending_kind { PENDING_UNACKED, PENDING_GIVEN_UP, PENDING_HELD, PENDING_KINDS };

@@ -13,7 +13,7 @@
 
 #include "store/state/common/row_access.h"
 
-#define FIELDS 7
+#define FIELDS 8          /* The last one is 0 below LEVEL_HOLDERS, so it takes no byte there. */
 #define COUNTING_FIELDS 3 /* The first fields are predicted to count up. */
 #define DELETES_MAX 16    /* More pages are deleted as a range, which slows reads down. */
 #define ITEMS_PER_WORK 16 /* Decoding so many items costs about as much as a subject's row. */
@@ -38,7 +38,8 @@ static void put_items(struct writer *w, const struct pending_page *page)
                                          p->more,
                                          (uint64_t)p->time_ns,
                                          (uint64_t)p->delay_ns,
-                                         p->deliveries};
+                                         p->deliveries,
+                                         p->holder};
         size_t flags_at = w->bytes;
         writer_u8(w, 0);
         for (size_t i = 0; i < FIELDS; i++) {
@@ -67,8 +68,8 @@ static void get_items(struct pending_page *page, struct reader r, const struct p
             fields[i] += zigzag >> 1 ^ (0 - (zigzag & 1));
         }
         *p = (struct consumer_pending){
-            fields[0],          fields[1],          fields[2],           fields[3],
-            (int64_t)fields[4], (int64_t)fields[5], (uint32_t)fields[6], false};
+            fields[0],          fields[1],           fields[2], fields[3], (int64_t)fields[4],
+            (int64_t)fields[5], (uint32_t)fields[6], false,     fields[7]};
         if (p->sseq <= last || p->more > UINT64_MAX - p->sseq) r.bad = true;
         last = p->sseq + p->more;
         predict(fields);

@@ -456,6 +456,17 @@ static bool ahead_stands(struct consumer *c, const struct command_deliver *comma
            ahead_next(c, command->fresh);
 }
 
+static void name_holder(struct state *s, struct consumer *c, uint64_t holder)
+{
+    for (size_t i = 0; i < s->item_count; i++) {
+        struct consumer_pending p;
+        bool found = pending_find(&c->pending, s->items[i].sseq, &p);
+        CHECK(found);
+        p.holder = holder;
+        pending_put(&c->pending, p);
+    }
+}
+
 static void deliver(struct apply *a,
                     const struct command_deliver *command,
                     bool (*stands)(struct consumer *c, const struct command_deliver *command),
@@ -476,6 +487,7 @@ static void deliver(struct apply *a,
     else
         deliver_fresh(s, c, command->fresh);
     if (next) deliver_next(s, c, again + command->fresh_count);
+    if (command->holder != 0 && consumer_tracks(c)) name_holder(s, c, command->holder);
     size_t count = s->item_count;
     stream_seq end = stream_counts(c->stream).last;
     deliver_skip(s, c, command->skip_to < end ? command->skip_to : end);
@@ -483,7 +495,7 @@ static void deliver(struct apply *a,
     a->result.consumer = c;
     a->result.count = count;
     a->result.seq = c->delivered.cseq;
-    struct state_delivery d = {command->target, command->request, s->items, count};
+    struct state_delivery d = {command->target, command->request, s->items, count, command->holder};
     if (count > 0) WATCH(s, delivered, c, &d);
     if (consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS) return;
     for (size_t i = again; i < count; i++) /* delivered is as good as acked */

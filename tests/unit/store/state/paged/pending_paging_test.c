@@ -26,6 +26,7 @@ struct model {
 
 static struct model model;
 static uint64_t seeds = 4;
+static bool names_holders;
 
 static struct stream *the_stream(void)
 {
@@ -50,6 +51,13 @@ static struct consumer *configure(int max_deliver, int subject)
     return consumer_of(the_stream());
 }
 
+/* Returns the front that the next delivery names. */
+static uint64_t next_holder(void)
+{
+    if (!names_holders || state_level(w.state) < LEVEL_HOLDERS) return 0;
+    return consumer_of(the_stream())->delivered.cseq % 3 * (UINT64_MAX / 2);
+}
+
 static void deliver(const stream_seq *fresh,
                     uint32_t fresh_count,
                     const stream_seq *again,
@@ -60,7 +68,8 @@ static void deliver(const stream_seq *fresh,
                                 .consumer = c->id,
                                 .expect_delivered = consumer_stand(c, c->delivered.sseq),
                                 .fresh_count = fresh_count,
-                                .again_count = again_count};
+                                .again_count = again_count,
+                                .holder = next_holder()};
     struct writer out;
     writer_init(&out, 0);
     entry_put_deliver(&out, &d, fresh, again);
@@ -125,8 +134,8 @@ static void step_deliver(void)
         if (model.removed[seq]) continue;
         model.cseq++;
         model.status[seq] = UNACKED;
-        model.items[seq] =
-            (struct consumer_pending){seq, model.cseq, model.cseq, 0, w.now_ns, -1, 1, false};
+        model.items[seq] = (struct consumer_pending){seq, model.cseq, model.cseq,   0, w.now_ns, -1,
+                                                     1,   false,      next_holder()};
     }
     deliver(seqs, count, NULL, 0);
 }
@@ -150,8 +159,9 @@ static void step_redeliver(void)
     for (uint32_t i = 0; i < count; i++) {
         struct consumer_pending *p = &model.items[seqs[i]];
         if (model.status[seqs[i]] != UNACKED) continue;
-        *p = (struct consumer_pending){p->sseq,  ++model.cseq, p->first_cseq,     0,
-                                       w.now_ns, -1,           p->deliveries + 1, false};
+        *p = (struct consumer_pending){p->sseq,      ++model.cseq, p->first_cseq,     0,
+                                       w.now_ns,     -1,           p->deliveries + 1, false,
+                                       next_holder()};
     }
     deliver(NULL, 0, seqs, count);
 }
@@ -209,6 +219,7 @@ static void step_update(void)
         struct consumer_pending *p = &model.items[seq];
         bool revived = model.status[seq] == GIVEN_UP && (int)p->deliveries < model.max_deliver;
         if (revived) p->cseq = p->first_cseq;
+        if (revived) p->holder = 0;
         if (revived) model.status[seq] = UNACKED;
         if (!revived && (!moves || state_level(w.state) < LEVEL_PAGED)) continue;
         p->time_ns = w.now_ns;
@@ -282,6 +293,7 @@ static void expect_model(const struct consumer *c)
         assert_int_equal(pending_find(&c->given_up, seq, &p), model.status[seq] == GIVEN_UP);
         counts[model.status[seq]]++;
         if (model.status[seq] == SETTLED) continue;
+        if (model.status[seq] == UNACKED) assert_int_equal(p.holder, want->holder);
         assert_int_equal(p.first_cseq, want->first_cseq);
         assert_int_equal(p.deliveries, want->deliveries);
         if (model.status[seq] == GIVEN_UP) continue;
@@ -349,11 +361,13 @@ static uint64_t history(uint64_t seed)
 static void random_histories_match_the_model(void **state)
 {
     (void)state;
+    names_holders = true;
     uint64_t evicting = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         evicting += history(seed);
     }
     assert_in_range(evicting, seeds * STEPS / 4, seeds * STEPS);
+    names_holders = false;
 }
 
 /* ---- memory and reads ---- */
