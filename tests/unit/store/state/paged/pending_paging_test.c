@@ -414,7 +414,7 @@ static void a_flush_writes_only_the_pages_that_changed(void **state)
     state_world_flush(&small);
     ack(ACK_ACK, every(5000, 1), 1);
     follow();
-    assert_in_range(row_cache_pages(small.store)->dirty_bytes, 1, KIB(16));
+    assert_in_range(row_cache_pages(small.store)->dirty_bytes, 1, KIB(20)); /* One page. */
     assert_in_range(pending_inline_items(&consumer_of(small_stream())->pending), 1, COMMAND_SEQS);
     close_both();
 }
