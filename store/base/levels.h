@@ -82,6 +82,9 @@ enum {
     LEVEL_LEASES = 5,           /* Read leases, and the file that notes them (raft/peers/lease.h). */
 
     /* Version 0.4.0 */
+    LEVEL_BOUNDS = 6,           /* Sequences end at LIMIT_SEQUENCE, counts and rollups pass a gap at
+                                 * once, and restores and remote copies take all that can be stored. */
+    LEVEL_SUSPEND = 6,          /* Work that crashes nodes is suspended (suspension.h). */
     LEVEL_HOLDERS = 6,          /* A delivery names the front that gets it (js/consumer/recall.h). */
     LEVEL_REDRIVE_CHECKS = 6,   /* A redrive refuses published letters and outdated values. */
     LEVEL_RESTORE_DELETION = 6, /* A restore carries the deletion of an account's JWT over. */

@@ -11,6 +11,8 @@
 #define LIMIT_SOURCING_CONSUMERS 1024     /* Of one stream; max_consumers does not count them. */
 #define LIMIT_REMOTE_COPY_BYTES MIB(64)   /* Received from other domains, and not stored yet. */
 #define LIMIT_SUBJECT_BYTES KIB(4)        /* KV keys of ocis reach 3,500 bytes */
+#define LIMIT_STORED_SUBJECT_BYTES 65535  /* The subject of a stored message: any that fits a control line. */
+#define LIMIT_SEQUENCE 9223372036854775807 /* 2^63 - 1: requests and several clients use signed numbers. */
 #define LIMIT_NAME_BYTES 255              /* streams, consumers: as nats-server */
 #define LIMIT_BATCH_BYTES MIB(1)          /* one origin batch and one Raft entry, unless one command is larger */
 #define LIMIT_ENTRY_BYTES MIB(72)         /* one Raft entry whose only command is a largest message */
@@ -27,7 +29,7 @@
 #define LIMIT_SESSION_SHARED_BYTES MIB(64) /* beyond their own, for all sessions of an account together */
 #define LIMIT_TABLES_SHARE 8              /* of the process's descriptors: tables that one RocksDB keeps open */
 
-static_assert(LIMIT_PAYLOAD_BYTES + LIMIT_HEADER_BYTES + LIMIT_SUBJECT_BYTES < LIMIT_ENTRY_BYTES,
+static_assert(LIMIT_PAYLOAD_BYTES + LIMIT_HEADER_BYTES + LIMIT_STORED_SUBJECT_BYTES < LIMIT_ENTRY_BYTES,
               "whatever a client may publish fits one entry");
 static_assert(LIMIT_ATOMIC_BYTES + KIB(64) < LIMIT_ENTRY_BYTES, "a batch fits one entry");
 static_assert(LIMIT_ENTRY_BYTES < LIMIT_FRAME_BYTES, "whatever an entry holds fits one frame");

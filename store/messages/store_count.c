@@ -197,6 +197,13 @@ uint64_t store_count_part(const struct store_stream *ss)
     return part < PART_SPAN ? part : PART_SPAN;
 }
 
+void store_count_pass_gap(struct store_stream *ss, struct store_span *span)
+{
+    if (span->from >= span->to) return;
+    stream_seq next = store_seq_from(ss, span->from);
+    if (next > span->from) span->from = next < span->to ? next : span->to;
+}
+
 int store_count_span(struct store_stream *ss,
                      struct store_span span,
                      const struct text *filters,

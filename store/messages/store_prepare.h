@@ -45,6 +45,8 @@ store_prepare_visit(struct store_stream *ss, const struct store_visit *v, struct
 void store_prepare_ahead(struct store_stream *ss,
                          struct store_span span,
                          struct filter_set filters);
+/* Moves the start of a span that is counted in parts to its first message, or to its end. */
+void store_count_pass_gap(struct store_stream *ss, struct store_span *span);
 /* Prepares store_count_some, with store_count_part as its limit. */
 NODISCARD int store_prepare_count(struct store_stream *ss,
                                   stream_seq from,

@@ -33,6 +33,8 @@ LIMITS = {
         (LIMITS_H, "LIMIT_PAYLOAD_BYTES", "highest `max_payload`"),
         (LIMITS_H, "LIMIT_CONTROL_LINE_BYTES", "highest `max_control_line`"),
         (LIMITS_H, "LIMIT_HEADER_BYTES", "headers of a stored message"),
+        (LIMITS_H, "LIMIT_STORED_SUBJECT_BYTES", "subject of a stored message, if `max_control_line` allows it"),
+        (LIMITS_H, "LIMIT_SEQUENCE", "sequence of a message; a stream that has reached it refuses messages"),
         (LIMITS_H, "LIMIT_SUBJECT_BYTES", "a subject in a stream's config, a filter, or the result of a transform"),
         ("broker/js/stream/atomic.c", "ATOMIC_MESSAGES_MAX", "messages of an atomic batch"),
         (LIMITS_H, "LIMIT_ATOMIC_BYTES", "size of an atomic batch"),

@@ -123,6 +123,7 @@ static int batch_count(struct direct_call *d)
     d->read.prepare = (struct store_prepare){0};
     d->pending += part.from < d->read.resume ? -count : count;
     rest->from = part.to;
+    store_count_pass_gap(ss, rest);
     return rest->from < rest->to ? E_AGAIN : 0;
 }
 

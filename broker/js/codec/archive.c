@@ -113,7 +113,7 @@ static int take_entry(struct text *in, uint64_t json_bytes_max, struct store_msg
     uint64_t body_bytes = reader_varint(&r);
     if (r.bad) return in->bytes < ENTRY_HEAD_BYTES_MAX ? E_AGAIN : E_MALFORMED;
     if (out->seq == 0 && body_bytes > json_bytes_max) return E_TOOBIG;
-    if (name_bytes > LIMIT_SUBJECT_BYTES || header_bytes > LIMIT_HEADER_BYTES ||
+    if (name_bytes > LIMIT_STORED_SUBJECT_BYTES || header_bytes > LIMIT_HEADER_BYTES ||
         (out->seq != 0 && body_bytes > LIMIT_PAYLOAD_BYTES))
         return E_MALFORMED;
     out->subject = reader_text(&r, name_bytes);

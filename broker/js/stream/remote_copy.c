@@ -286,7 +286,7 @@ take_message(struct remote_copy *r, const struct message *m, const struct ack_su
                                      .subject = m->subject,
                                      .header = m->header,
                                      .body = m->body};
-    if (!entry_remote_message_valid(&stored) || !fields_subject_valid(m->subject)) {
+    if (!entry_remote_message_valid(&stored) || !subject_valid(m->subject)) {
         fail(r, TEXT("the origin has sent a message with an invalid subject, sequence or time"));
         return;
     }

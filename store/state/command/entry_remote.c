@@ -12,7 +12,20 @@ const struct wire_field *const entry_message_fields = WIRE_LIST(
 bool entry_remote_message_valid(const struct store_msg *m)
 {
     return m->seq != 0 && m->seq < ENTRY_REMOTE_SEQ_MAX && m->time_ns > 0 &&
-           m->subject.bytes != 0 && m->subject.bytes <= LIMIT_SUBJECT_BYTES;
+           m->subject.bytes != 0 && m->subject.bytes <= LIMIT_STORED_SUBJECT_BYTES;
+}
+
+/* Nodes below LEVEL_BOUNDS can't decode very high sequences or long subjects. */
+void entry_put_copy_remote(struct writer *w, const struct command_copy_remote *c)
+{
+    const stream_seq high = UINT64_C(1) << 62;
+    struct reader messages = reader_of(c->messages.at, c->messages.bytes);
+    struct store_msg m;
+    bool beyond = c->start >= high;
+    while (!beyond && entry_next_remote_message(&messages, &m)) {
+        beyond = m.seq >= high || m.subject.bytes > LIMIT_SUBJECT_BYTES;
+    }
+    entry_put_fields(w, COMMAND_COPY_REMOTE, beyond ? LEVEL_BOUNDS : LEVEL_FIRST, c);
 }
 
 void entry_put_remote_message(struct writer *w, const struct store_msg *m)

@@ -6,7 +6,7 @@
 #include "store/state/stream/stream.h"
 
 #define ENTRY_REMOTE_HEAD_BYTES 48
-#define ENTRY_REMOTE_SEQ_MAX (UINT64_C(1) << 62) /* No real origin reaches it. */
+#define ENTRY_REMOTE_SEQ_MAX (UINT64_C(1) << 63) /* The first that is above LIMIT_SEQUENCE. */
 
 struct command_copy_remote {
     uint32_t stream, source;      /* As in struct command_copy. */
@@ -21,7 +21,7 @@ struct command_copy_remote {
 /* Those fields of a struct store_msg. A backup has its messages in the same form. */
 extern const struct wire_field *const entry_message_fields;
 
-ENTRY_PUT(entry_put_copy_remote, command_copy_remote, COMMAND_COPY_REMOTE)
+void entry_put_copy_remote(struct writer *w, const struct command_copy_remote *c);
 /* Returns true if a command may hold the message. */
 bool entry_remote_message_valid(const struct store_msg *m);
 void entry_put_remote_message(struct writer *w, const struct store_msg *m);

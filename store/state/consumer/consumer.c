@@ -249,6 +249,8 @@ int consumer_count_on(struct consumer *c)
     if (rc != 0) return rc;
     c->num_pending += counts_off(c) ? -count : count;
     c->uncounted.from = part.to;
+    if (c->local || state_level(c->stream->state) >= LEVEL_BOUNDS)
+        store_count_pass_gap(c->stream->store, &c->uncounted);
     return 0;
 }
 

@@ -192,6 +192,14 @@ static bool adds_nothing(struct stream *s, const struct command_publish *c, uint
            bytes <= bytes_replaced(s, c->subject);
 }
 
+/* Returns false if the message's sequence would pass the limit. `before` messages come first. A
+ * mirror keeps the sequences of its origin, whatever they are. */
+static bool has_sequence(const struct stream *s, uint64_t before)
+{
+    return stream_counts(s).last + before < LIMIT_SEQUENCE || s->config.mirror_count != 0 ||
+           state_level(s->state) < LEVEL_BOUNDS;
+}
+
 int apply_publish_sizes(struct apply *a,
                         struct stream *s,
                         const struct command_publish *c,
@@ -201,6 +209,8 @@ int apply_publish_sizes(struct apply *a,
     uint64_t bytes = bytes_of(c);
     if (c->header.bytes > LIMIT_HEADER_BYTES)
         return apply_refuse(a, JS_STREAM_HEADER_EXCEEDS_MAXIMUM);
+    if (!has_sequence(s, ahead->before))
+        return apply_fail(a, JS_STREAM_STORE_FAILED, "the stream has no sequences left");
     if ((checks & CHECK_MSG_SIZE) &&
         c->header.bytes + c->body.bytes > (uint64_t)s->config.max_msg_size)
         return apply_refuse(a, JS_STREAM_MESSAGE_EXCEEDS_MAXIMUM);
@@ -454,7 +464,8 @@ static bool publish_one(struct apply *a, struct stream *s, struct command_publis
 {
     char room[LIMIT_SUBJECT_BYTES];
     c->subject = apply_publish_subject(s, c->subject, room);
-    bool plain = (c->flags | s->apply->checks) == 0 && c->header.bytes <= LIMIT_HEADER_BYTES;
+    bool plain = (c->flags | s->apply->checks) == 0 && c->header.bytes <= LIMIT_HEADER_BYTES &&
+                 has_sequence(s, 0);
     if (!plain && apply_publish_check(a, s, c) != 0) return a->result.duplicate;
     a->result.seq = apply_publish_take(s, c, a->payload);
     return true;

@@ -13,6 +13,7 @@
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"
 #include "store/state/stream/retention.h"
+#include "store/store_query.h"
 
 /* These numbers decide outcomes: changing one needs a new feature level. */
 #define ALLOWANCE 8192       /* Small messages, or 4 MiB: a few milliseconds. */
@@ -182,6 +183,8 @@ static bool removal_piece(struct stream *s, struct text filter, stream_seq *from
     if (limited(s)) end = bulk_scan_span(s, (struct store_span){start, end}).to;
     (void)apply_remove_matching(s, filter, from, end, UINT64_MAX);
     s->state->allowance -= (int64_t)((*from - start) / UNIT_SEQUENCES);
+    if (*from < below && state_level(s->state) >= LEVEL_BOUNDS)
+        *from = store_seq_from(s->store, *from); /* A gap takes no pieces, whatever its width. */
     return *from >= below;
 }
 

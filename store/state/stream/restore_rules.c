@@ -83,7 +83,7 @@ int restore_rules_decode_consumer(struct text json,
 
 /* ---- messages ---- */
 
-/* A client can start a stream at INT64_MAX. */
+/* Before LEVEL_BOUNDS a stream could pass LIMIT_SEQUENCE. */
 stream_seq restore_rules_seq_end(const struct state *s)
 {
     return create_rules(s) ? INT64_MAX : UINT64_MAX / 4 * 3;
@@ -98,7 +98,8 @@ static bool subject_sound(const struct state *s, struct text subject)
         if (c == ' ' || c == '\t' || c == '\n') return false;
         if ((c == '\r' || c == '\f' || c == '\0') && create_rules(s)) return false;
     }
-    return subject.bytes != 0 && subject.bytes <= LIMIT_SUBJECT_BYTES;
+    size_t most = state_level(s) >= LEVEL_BOUNDS ? LIMIT_STORED_SUBJECT_BYTES : LIMIT_SUBJECT_BYTES;
+    return subject.bytes != 0 && subject.bytes <= most;
 }
 
 bool restore_rules_message(const struct state *s, const struct store_msg *m, stream_seq last)

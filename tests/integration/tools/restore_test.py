@@ -71,7 +71,8 @@ def test_streams_that_no_create_request_would_be_granted_come_back(env, folder, 
 
 
 def test_backup_and_verify_fail_for_a_stream_that_a_restore_would_refuse(env, folder):
-    [old], [new] = backups.start(env, "old"), backups.start(env, "new")
+    [new] = backups.start(env, "new")
+    old = env.server("-c", env.file("old.conf", backups.ACCOUNTS), name="old", binary=env.released("0.3.0"))
     client = login(old)
     create(client, "GOOD")
     back_up(env, old, folder)
