@@ -150,8 +150,19 @@ static void write_details(struct monitor_query *q, const struct health *h, struc
     json_out_array_end(j);
 }
 
-static int health_write(struct monitor_query *q, const struct health *h, struct json_out *j)
+static void check_leaf_remotes(struct monitor *m, struct monitor_query *q, struct health *h)
 {
+    uint64_t down = monitor_query_flag(q, "leaf-remotes-connected") ? leaf_remotes_down(m->leaf) : 0;
+    if (h->status == 200 && down != 0)
+        unwell(h, 503, "CONNECTION", "%llu leafnode remote%s not connected",
+               (unsigned long long)down, down == 1 ? " is" : "s are");
+}
+
+/* Adds the checks that any probe can ask for, and writes the answer. */
+static int
+health_write(struct monitor *m, struct monitor_query *q, struct health *h, struct json_out *j)
+{
+    check_leaf_remotes(m, q, h);
     if (monitor_query_flag(q, "status-code")) json_out_i64(j, "status_code", h->status);
     if (monitor_query_flag(q, "details")) {
         write_details(q, h, j);
@@ -167,14 +178,14 @@ int healthz_answer(struct monitor *m, struct monitor_query *q, struct json_out *
 {
     struct health h = {.status = 200};
     check_all(m, q, &h);
-    return health_write(q, &h, j);
+    return health_write(m, q, &h, j);
 }
 
 int healthz_live(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
     struct health h = {.status = 200};
     (void)check_alive(m, &h);
-    return health_write(q, &h, j);
+    return health_write(m, q, &h, j);
 }
 
 int healthz_accepts(struct monitor *m, struct monitor_query *q, struct json_out *j)
@@ -183,7 +194,7 @@ int healthz_accepts(struct monitor *m, struct monitor_query *q, struct json_out 
     if (m->listener->sock == NULL && !m->parts->remote)
         unwell(&h, 503, "CONNECTION", "clients are not accepted");
     (void)check_alive(m, &h);
-    return health_write(q, &h, j);
+    return health_write(m, q, &h, j);
 }
 
 static void check_ready(struct monitor *m, struct health *h)
@@ -206,7 +217,7 @@ int healthz_ready(struct monitor *m, struct monitor_query *q, struct json_out *j
 {
     struct health h = {.status = 200};
     check_ready(m, &h);
-    return health_write(q, &h, j);
+    return health_write(m, q, &h, j);
 }
 
 enum broker_health healthz_line(struct monitor *m, char *line, size_t bytes)
@@ -224,5 +235,5 @@ int healthz_startup(struct monitor *m, struct monitor_query *q, struct json_out 
 {
     struct health h = {.status = 200};
     if (js_here(m) && m->engine == NULL) unwell(&h, 503, "JETSTREAM", RECOVERING);
-    return health_write(q, &h, j);
+    return health_write(m, q, &h, j);
 }

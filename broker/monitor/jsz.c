@@ -121,7 +121,7 @@ enum jsz_depth { JSZ_SUMS, JSZ_ACCOUNTS, JSZ_STREAMS, JSZ_CONSUMERS };
 struct jsz_options {
     enum jsz_depth depth;
     const char *account; /* "": all accounts. */
-    bool leader_only, raft;
+    bool leader_only, stream_leader_only, raft;
     uint64_t offset, limit; /* Of accounts. */
 };
 
@@ -230,7 +230,7 @@ static enum jsz_phase after_consumers(struct jsz *z, struct json_out *j)
 static enum jsz_phase step_stream(struct jsz *z, struct json_out *j)
 {
     struct stream *s = asset_walk_stream(&z->walk);
-    if (s == NULL) {
+    if (s == NULL || (z->o.stream_leader_only && !group_leads(z->m->parts->group))) {
         json_out_array_end(j);
         return end_account(z, j);
     }
@@ -306,6 +306,7 @@ static bool read_options(struct monitor_query *q, struct jsz_options *o)
 {
     *o = (struct jsz_options){.account = monitor_query_text(q, "acc")};
     o->leader_only = monitor_query_flag(q, "leader-only");
+    o->stream_leader_only = monitor_query_flag(q, "stream-leader-only");
     o->raft = monitor_query_flag(q, "raft");
     o->offset = monitor_query_number(q, "offset", 0);
     o->limit = monitor_query_limit(q);

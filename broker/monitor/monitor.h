@@ -9,6 +9,7 @@
 #include "broker/monitor/common/answer.h"
 #include "broker/monitor/current.h"
 #include "broker/monitor/status/lag.h"
+#include "broker/monitor/status/standstill.h"
 #include "store/base/json_out.h"
 
 #define MONITOR_CONNS_MAX 1024 /* of one page of /connz, as in nats-server */
@@ -36,6 +37,7 @@ struct monitor {
     double cpu;
     struct current current;
     struct lag lag;
+    struct standstills standstills;
     /* Set by monitor_start. */
     const struct monitor_row *rows; /* The table of endpoints, which /statusz lists. */
     size_t row_count;

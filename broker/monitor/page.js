@@ -11,6 +11,7 @@ const STATES = {
   backlog: ["quiet", "Backlog"],
   unattended: ["warning", "No subscriber"],
   dead_letters: ["warning", "Dead letters wait"],
+  failing: ["warning", "Deliveries fail"],
   blocked: ["warning", "Blocked"],
 };
 

@@ -141,6 +141,22 @@ info_source_silent(struct engine *e, const struct stream_source_info *info, cons
     return silent > 0 ? silent : 1;
 }
 
+struct js_info_error js_info_source_error(const struct js_stream *js, size_t nth)
+{
+    const struct js_info_error recreated = {JS_MIRROR_CONSUMER_SETUP_FAILED, REMOTE_COPY_RECREATED};
+    const struct js_info_error none = {JS_OK, ""};
+    struct stream_source_info info = copy_info(js, nth);
+    const char *refused = copy_refused(js, nth);
+    const struct remote_copy_status *remote = remote_copy_status(js->origins[nth].remote);
+    if (remote != NULL && remote->code != JS_OK)
+        return (struct js_info_error){remote->code, remote->detail};
+    if (remote != NULL) return info.missed != 0 ? recreated : none;
+    if (refused != NULL) return (struct js_info_error){JS_STREAM_INVALID_CONFIG, refused};
+    if (!info.found) return (struct js_info_error){JS_STREAM_NOT_FOUND, ""};
+    if (info.error != JS_OK) return (struct js_info_error){info.error, ""};
+    return info.recreated ? recreated : none;
+}
+
 static void
 info_source(struct engine *e, struct stream *s, size_t i, struct json_out *j, const char *key)
 {
@@ -168,19 +184,8 @@ info_source(struct engine *e, struct stream *s, size_t i, struct json_out *j, co
         json_out_object_end(j);
     }
     if (c->transform_count != 0) json_out_array_end(j);
-    if (remote != NULL && remote->code != JS_OK) {
-        api_error(j, remote->code, remote->detail);
-    } else if (remote != NULL) {
-        if (info.missed != 0) api_error(j, JS_MIRROR_CONSUMER_SETUP_FAILED, REMOTE_COPY_RECREATED);
-    } else if (refused != NULL) {
-        api_error(j, JS_STREAM_INVALID_CONFIG, refused);
-    } else if (!info.found) {
-        api_error(j, JS_STREAM_NOT_FOUND, "");
-    } else if (info.error != JS_OK) {
-        api_error(j, info.error, "");
-    } else if (info.recreated) {
-        api_error(j, JS_MIRROR_CONSUMER_SETUP_FAILED, REMOTE_COPY_RECREATED);
-    }
+    struct js_info_error error = js_info_source_error(js, i);
+    if (error.code != JS_OK) api_error(j, error.code, error.detail);
     json_out_object_end(j);
 }
 

@@ -29,6 +29,12 @@ bool js_info_subjects(struct js_info_subjects *i,
                       struct text filter,
                       uint64_t offset);
 void js_info_subjects_free(struct js_info_subjects *i); /* empty again */
+/* Returns why the stream's mirror or nth source does not copy. The code is JS_OK if it does. */
+struct js_info_error {
+    int code;
+    const char *detail;
+};
+struct js_info_error js_info_source_error(const struct js_stream *js, size_t nth);
 /* The leader of a single server's streams: INFO tells it, and the monitor; no other answer does. */
 void js_info_alone(struct engine *e, struct json_out *j);
 void js_info_consumer(struct engine *e, struct consumer *c, struct json_out *j);

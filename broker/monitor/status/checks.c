@@ -8,6 +8,7 @@
 #include "broker/js/api/js_info.h"
 #include "broker/js/consumer/push.h"
 #include "broker/monitor/status/incidents.h"
+#include "broker/monitor/status/standstill.h"
 #include "cluster/net/tls_conf.h"
 #include "store/base/array.h"
 #include "store/state/stream/dead_letters.h"
@@ -361,5 +362,8 @@ enum checks_state
 checks_consumer(struct findings *f, const struct consumer *c, const struct checks_moment *at)
 {
     enum checks_state state = check_backlog(f, c, at);
+    if (state != CHECKS_PAUSED && standstill_check_deliveries(f, c, at->now_ns) &&
+        state != CHECKS_BLOCKED)
+        state = CHECKS_FAILING;
     return check_dead_letters(f, c) && state != CHECKS_BLOCKED ? CHECKS_DEAD_LETTERS : state;
 }

@@ -203,6 +203,7 @@ static void write_state(const struct listed *listed, struct json_out *j)
         [CHECKS_OK] = "ok",           [CHECKS_PAUSED] = "paused",
         [CHECKS_BACKLOG] = "backlog", [CHECKS_UNATTENDED] = "unattended",
         [CHECKS_BLOCKED] = "blocked", [CHECKS_DEAD_LETTERS] = "dead_letters",
+        [CHECKS_FAILING] = "failing",
     };
     json_out_string(j, "state", names[listed->state]);
     json_out_u64(j, "backlog", listed->backlog);

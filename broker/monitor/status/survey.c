@@ -9,6 +9,7 @@ void survey_init(struct survey *s, struct monitor *m)
 {
     *s = (struct survey){.state = m->engine == NULL ? NULL : m->parts->state,
                          .accounts = m->o->accounts,
+                         .standstills = &m->standstills,
                          .moment = {.now_ns = env_wall_ns(m->env), .running = true}};
 }
 
@@ -26,6 +27,7 @@ static void visit_stream(struct survey *s, struct survey_item *item)
     const struct stream *stream = item->stream;
     item->counts = store_stream_totals(stream->store);
     item->unlimited = checks_stream(&s->findings, stream, &item->counts);
+    standstill_check_copies(s->standstills, &s->findings, stream);
     s->moment.last_message_ns = item->counts.last_ns;
     s->totals.streams++;
     s->totals.consumers += peer_consumers_total(stream);

@@ -22,10 +22,13 @@ struct survey_item {
     enum checks_state state;    /* Of the consumer. */
 };
 
+struct standstills;
+
 struct survey {
     struct state *state; /* NULL: JetStream is off. */
     struct accounts *accounts;
-    struct account *account; /* The current one; NULL before the first. */
+    const struct standstills *standstills; /* NULL for a stopped node. */
+    struct account *account;               /* The current one; NULL before the first. */
     struct asset_walk walk;
     struct checks_moment moment;
     int64_t oldest_stream_ns; /* Creation time; 0: there is no stream. */

@@ -92,6 +92,7 @@ struct consumer {
         uint64_t acked_again; /* acks of messages that had been delivered more than once */
         uint64_t acks_late;   /* acks of what wasn't pending any more: suppressed */
         uint64_t dead_letters; /* Messages that were moved to the dead-letter subject. */
+        int64_t gave_up_ns;    /* The entry time at which a message last reached max_deliver. */
         int dead_refusal;      /* The enum js_error of the last attempt to move one. */
     } counted;
     struct pending pending;  /* The messages that await an ack. */

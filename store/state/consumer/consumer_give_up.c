@@ -12,6 +12,7 @@ bool consumer_give_up(struct consumer *c, stream_seq sseq, uint32_t mark)
     struct consumer_pending p;
     if (held_ordered(c)) WATCH(c->stream->state, settled, c, sseq);
     if (!pending_remove(&c->pending, sseq, &p)) return false;
+    c->counted.gave_up_ns = c->stream->state->now_ns;
     given_up_add(&c->given_up, (struct given_up_run){sseq, p.first_cseq, 1, p.deliveries | mark});
     return true;
 }

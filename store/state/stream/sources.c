@@ -410,6 +410,7 @@ stream_source_info(const struct stream *s, size_t i, const struct stream *origin
     const struct source_apply *source = &s->apply->sources[i];
     struct stream_source_info info = {.config = source->config, .active_ns = source->active_ns};
     info.missed = source->missed;
+    info.position = source->seq;
     if (origin == NULL) return info;
     bool attached = source->origin == origin->id;
     stream_seq last = stream_counts(origin).last;

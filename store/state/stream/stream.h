@@ -102,6 +102,7 @@ struct stream_source_info {
     bool recreated; /* the origin reuses sequences that this mirror has already */
     int error;      /* enum js_error: why the consumer that the source names can't be used */
     uint64_t lag, missed; /* missed: messages that a mirror skipped because of `recreated` */
+    stream_seq position; /* The last sequence of the origin that was copied or passed over. */
     int64_t active_ns; /* when something was copied last; 0: never */
 };
 size_t stream_source_count(const struct stream *s); /* mirror and sources */

@@ -254,6 +254,15 @@ groups:
           summary: "Quarantined data"
           description: "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory. `gannet doctor` and the status page give the details."
           action: "Find the cause in the node's log and check the disk. Delete the directory once the node is current."
+      - alert: GannetCopyStalled
+        expr: max by (job, namespace) (nats_gannet_condition{condition="copy_stalled"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A mirror or source stands still"
+          description: "A mirror or source has copied nothing for ten seconds, although messages wait or it has an error. `gannet doctor` and the status page give the details."
+          action: "Correct the cause of its last error. Without an error, check the limits of the stream and the link to its origin."
       - alert: GannetConsumerBlocked
         expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_blocked"}) > 0
         for: 10m
@@ -263,6 +272,24 @@ groups:
           summary: "A consumer is blocked"
           description: "The consumer has max_ack_pending unacknowledged messages and has acknowledged none for three seconds, so it receives no new ones. `gannet doctor` and the status page give the details."
           action: "Check why the application does not acknowledge. If it is only slow, raise max_ack_pending."
+      - alert: GannetConsumerRepeats
+        expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_repeats"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer repeats messages"
+          description: "One of the consumer's oldest unacknowledged messages has been delivered ten times or more. `gannet doctor` and the status page give the details."
+          action: "Check why the application does not acknowledge it. If it is only slow, raise ack_wait. To set such messages aside, use max_deliver and gannet.dead_letter."
+      - alert: GannetConsumerGaveUp
+        expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_gave_up"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer gave up messages"
+          description: "In the last 15 minutes a message reached the consumer's max_deliver without an ack. The consumer has no dead-letter subject, so the application will not get it again. `gannet doctor` and the status page give the details."
+          action: "Check why the application does not acknowledge. Raise max_deliver to deliver those messages again, or set gannet.dead_letter."
       - alert: GannetConsumerUnattended
         expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_unattended"}) > 0
         for: 30m
