@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.25)
 project(gannet C CXX)
-# The one C++ file needs only libstdc++, which deploy/cmake/libraries.cmake links: programs are linked as C.
+# The two C++ files need only libstdc++, which deploy/cmake/libraries.cmake links: programs are linked as C.
 set(CMAKE_CXX_LINKER_PREFERENCE_PROPAGATES OFF)
 set(CMAKE_CXX_IMPLICIT_LINK_LIBRARIES "")
 set(CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES "")
@@ -52,9 +52,10 @@ endfunction()
 
 gannet_room(room_base store/base LINK lib::uv lib::jansson lib::xxhash OpenSSL::Crypto Threads::Threads m)
 gannet_room(room_store store EXCEPT "base/|state/" LINK room_base lib::rocksdb)
-target_sources(room_store PRIVATE store/kv/rocks_cipher.cc)
+set(cxx_sources store/kv/rocks_cipher.cc store/kv/rocks_files.cc)
+target_sources(room_store PRIVATE ${cxx_sources})
 # RocksDB's headers must be read as when the library was built, and a C program lacks the C++ part of UBSan.
-set_source_files_properties(store/kv/rocks_cipher.cc PROPERTIES COMPILE_OPTIONS "-DNDEBUG;-fno-sanitize=undefined")
+set_source_files_properties(${cxx_sources} PROPERTIES COMPILE_OPTIONS "-DNDEBUG;-fno-sanitize=undefined")
 gannet_room(room_state store/state LINK room_store)
 gannet_room(room_raft raft LINK room_base lib::raft lib::lz4)
 gannet_room(room_cluster cluster LINK room_raft room_state OpenSSL::SSL)

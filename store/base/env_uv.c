@@ -84,6 +84,7 @@ struct env_worker {
 
 struct env_file {
     int fd;
+    bool direct; /* It was opened with ENV_DIRECT. */
     char path[]; /* For log lines. */
 };
 
@@ -418,7 +419,6 @@ static int uv_file_open(struct env *e, const char *path, int flags, struct env_f
     if (flags & ENV_CREATE) mode |= O_CREAT;
     if (flags & ENV_EXCL) mode |= O_EXCL;
     mode |= O_CLOEXEC;
-    /* Not open, and below not pwrite: where a disk is full those wait (store/kv/rocks_room.c). */
     int fd = openat(AT_FDCWD, path, mode | (flags & ENV_DIRECT ? O_DIRECT : 0), 0640);
     if (fd < 0 && errno == EINVAL && (flags & ENV_DIRECT)) {
         /* A filesystem without it says so only after having created the file. */
@@ -430,6 +430,7 @@ static int uv_file_open(struct env *e, const char *path, int flags, struct env_f
     *out = check_alloc(sizeof **out + path_bytes);
     memcpy((*out)->path, path, path_bytes);
     (*out)->fd = fd;
+    (*out)->direct = (flags & ENV_DIRECT) != 0;
     return 0;
 }
 
@@ -440,23 +441,30 @@ static void uv_file_close(struct env_file *f)
     free(f);
 }
 
-/* Some filesystems take O_DIRECT at open and refuse it at the first call. */
-static bool drop_direct(struct env_file *f, int number)
+/* Some filesystems take O_DIRECT at open and refuse it at the first call. Clearing the flag does
+ * not reach the file behind a FUSE pool, so the file is opened again. Two threads may both meet the
+ * refusal; each tries once. */
+static bool drop_direct(struct env_file *f, bool *tried)
 {
-    int flags = fcntl(f->fd, F_GETFL);
-    return number == EINVAL && flags >= 0 && (flags & O_DIRECT) &&
-           fcntl(f->fd, F_SETFL, flags & ~O_DIRECT) == 0;
+    if (errno != EINVAL || !f->direct || *tried) return false;
+    *tried = true;
+    int fd = openat(AT_FDCWD, f->path, (fcntl(f->fd, F_GETFL) & O_ACCMODE) | O_CLOEXEC);
+    bool replaced = fd >= 0 && dup3(fd, f->fd, O_CLOEXEC) >= 0;
+    if (fd >= 0) close(fd);
+    errno = EINVAL;
+    return replaced;
 }
 
 static int uv_file_read(struct env_file *f, uint64_t offset, void *to, size_t bytes, size_t *got)
 {
+    bool tried = false;
     *got = 0;
     while (*got < bytes) {
         ssize_t n = pread(f->fd, (uint8_t *)to + *got, bytes - *got, (off_t)(offset + *got));
         if (n == 0) break;
         if (n > 0) {
             *got += (size_t)n;
-        } else if (errno != EINTR && !drop_direct(f, errno)) {
+        } else if (errno != EINTR && !drop_direct(f, &tried)) {
             return failed("read", f->path, errno);
         }
     }
@@ -466,6 +474,7 @@ static int uv_file_read(struct env_file *f, uint64_t offset, void *to, size_t by
 static int uv_file_write(struct env_file *f, uint64_t offset, const void *from, size_t bytes)
 {
     uint8_t *at = (uint8_t *)(uintptr_t)from; /* an iovec's bytes have no const */
+    bool tried = false;
     for (size_t done = 0; done < bytes;) {
         struct iovec part = {.iov_base = at + done, .iov_len = bytes - done};
         ssize_t n = pwritev(f->fd, &part, 1, (off_t)(offset + done));
@@ -473,7 +482,7 @@ static int uv_file_write(struct env_file *f, uint64_t offset, const void *from, 
             done += (size_t)n;
         } else if (n == 0) {
             return E_IO;
-        } else if (errno != EINTR && !drop_direct(f, errno)) {
+        } else if (errno != EINTR && !drop_direct(f, &tried)) {
             return failed("write", f->path, errno);
         }
     }
@@ -551,7 +560,8 @@ static int uv_dir_sync(struct env *e, const char *path)
     (void)e;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return missing_or_failed("open", path, errno);
-    int rc = fsync(fd) == 0 ? 0 : E_IO;
+    /* SMB and some FUSE file systems cannot sync a directory. */
+    int rc = fsync(fd) == 0 || errno == EINVAL || errno == EOPNOTSUPP ? 0 : E_IO;
     if (rc != 0) (void)failed("sync", path, errno);
     close(fd);
     return rc;
@@ -580,6 +590,7 @@ uv_disk_space(struct env *e, const char *path, uint64_t *total_bytes, uint64_t *
     struct statvfs info;
     (void)e;
     if (statvfs(path, &info) != 0) return err_from_errno(errno);
+    if (info.f_blocks == 0) return E_INVAL; /* A FUSE file system need not know its size. */
     *total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
     *free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
     return 0;

@@ -30,6 +30,7 @@ int reserve_file_fill(struct env *env, const char *log_dir, enum reserve_file wh
     int rc = open_file(env, log_dir, which, ENV_CREATE | ENV_READ, &file);
     if (rc == 0) rc = env->ops->file_size(file, &held);
     if (rc == 0 && held < bytes) rc = env->ops->file_allocate(file, bytes);
+    if (rc == 0 && held > bytes) rc = env->ops->file_truncate(file, bytes);
     env->ops->file_close(file);
     return rc;
 }
@@ -56,6 +57,16 @@ static bool shorten(struct env *env,
 bool reserve_file_take(struct env *env, const char *log_dir, uint64_t bytes)
 {
     return shorten(env, log_dir, RESERVE_FILE_STORE, bytes, 1);
+}
+
+uint64_t reserve_file_left(struct env *env, const char *log_dir)
+{
+    struct env_file *file = NULL;
+    uint64_t held = 0;
+    int rc = open_file(env, log_dir, RESERVE_FILE_STORE, 0, &file);
+    if (rc == 0) rc = env->ops->file_size(file, &held);
+    env->ops->file_close(file);
+    return rc == 0 ? held : 0;
 }
 
 int reserve_file_cover(struct env *env,

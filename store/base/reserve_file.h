@@ -12,12 +12,14 @@
 
 enum reserve_file { RESERVE_FILE_LOG, RESERVE_FILE_STORE };
 
-/* Creates the file, or grows it back to `bytes`. */
+/* Creates the file, or makes it `bytes` long again. */
 NODISCARD int
 reserve_file_fill(struct env *env, const char *log_dir, enum reserve_file which, uint64_t bytes);
 /* Frees a little more than `bytes` of the store's reserve, or all that is left. Returns false if
  * nothing was left. */
 bool reserve_file_take(struct env *env, const char *log_dir, uint64_t bytes);
+/* Returns the size of the store's reserve; 0 after an error. */
+uint64_t reserve_file_left(struct env *env, const char *log_dir);
 /* Allocates `bytes` for a new log segment from the log's reserve. Errors: E_FULL; a reserve that is
  * too small is kept for a smaller segment. */
 NODISCARD int

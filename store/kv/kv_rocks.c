@@ -18,6 +18,7 @@
 #include "store/kv/kv.h"
 #include "store/kv/rocks_cipher.h"
 #include "store/kv/rocks_error.h"
+#include "store/kv/rocks_files.h"
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
 #define OPEN_FILES_MAX 4096 /* a table that must be opened again makes a get 26 us instead of 8 */
@@ -446,11 +447,8 @@ static int open_files_max(void)
  * to the disk in small steps while it is written, each after the last one has ended. */
 static void write_in_steps(rocksdb_options_t *o)
 {
-    char *error = NULL;
     rocksdb_options_set_writable_file_max_buffer_size(o, WRITE_STEP_BYTES);
     rocksdb_options_set_bytes_per_sync(o, WRITE_STEP_BYTES);
-    rocksdb_get_options_from_string(o, "strict_bytes_per_sync=true", o, &error);
-    CHECK(error == NULL);
 }
 
 /* What both families have in common, and the database's own options (taken from KV_DATA's). */
@@ -458,6 +456,7 @@ static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool 
 {
     rocksdb_options_t *o = rocksdb_options_create();
     write_in_steps(o);
+    rocks_files_use(o);
     if (r->cipher != NULL) rocks_cipher_use(r->cipher, o);
     rocksdb_options_set_create_if_missing(o, r->fresh);
     rocksdb_options_set_create_missing_column_families(o, 1);
@@ -475,7 +474,7 @@ static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool 
     rocksdb_options_set_max_manifest_file_size(o, MIB(16)); /* it is read whole at start */
     rocksdb_options_set_keep_log_file_num(o, 2);
     rocksdb_options_set_max_log_file_size(o, MIB(4));
-    /* Its other lines are written under the lock that our loop needs, and wait on a full disk. */
+    /* Its other lines are written under the lock that our loop needs, and wait for the disk. */
     rocksdb_options_set_info_log_level(o, LOG_LEVEL_ERROR);
     rocksdb_options_set_advise_random_on_open(o, 0); /* The kernel reads ahead of scans. */
     rocksdb_block_based_table_options_t *t = rocksdb_block_based_options_create();

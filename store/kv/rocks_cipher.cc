@@ -8,6 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "store/kv/rocks_files.h"
+
 extern "C" {
 #include "store/kv/rocks_cipher.h"
 }
@@ -110,8 +112,7 @@ struct Writer : FSWritableFileOwnerWrapper {
 struct CipherFileSystem : FileSystemWrapper {
     const cipher_keys *keys;
 
-    explicit CipherFileSystem(const cipher_keys *k)
-        : FileSystemWrapper(FileSystem::Default()), keys(k)
+    explicit CipherFileSystem(const cipher_keys *k) : FileSystemWrapper(rocks_files()), keys(k)
     {
     }
 

@@ -1,24 +1,14 @@
-/* rocks_room.c - see rocks_room.h.
- *
- * To RocksDB a write that finds no room is the end: it takes nothing more, and its C interface has
- * no call to go on. To ask for room before doesn't help, since anybody may fill the disk meanwhile.
- * So the calls that it makes and writes files with are ours: a program's own symbols come before
- * those of the C library. What else writes files here hears of a full disk, because it uses other
- * calls: openat, writev and pwritev (logger.c, env_uv.c), or stdio.
- *
- * While a flush waits, reads go on, and entries are applied up to the store's budget. */
+/* rocks_room.c - see rocks_room.h. While a flush waits, reads go on, and entries are applied up to
+ * the store's budget. */
 #include "store/kv/rocks_room.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "store/base/env.h"
 #include "store/base/logger.h"
 #include "store/base/reserve_file.h"
 
@@ -48,41 +38,18 @@ void rocks_room_end(void)
     atomic_store(&ending, true);
 }
 
-static long with_room(long call, long fd, const void *at, long a, long b)
+void rocks_room_wait(uint64_t bytes, bool may_take_reserve, unsigned *waits)
 {
     const struct timespec pause = {.tv_nsec = AGAIN_NS};
-    for (unsigned tries = 0;;) {
-        long result = syscall(call, fd, at, a, b);
-        if (result >= 0 || (errno != ENOSPC && errno != EDQUOT)) return result;
-        if (take_reserve(call == SYS_openat ? 0 : (uint64_t)a)) continue;
-        if (atomic_load(&ending)) {
-            LOG(INF, "Disk full during shutdown; skipping the final flush. The next start replays "
-                     "the changes from the Raft log");
-            _exit(EXIT_SUCCESS);
-        }
-        if (++tries % TELL_EVERY == TELL_FIRST)
-            LOG_CODE(ERR, LOG_DISK_FULL,
-                     "The disk is full, and the store's writes wait. Free some space or grow the "
-                     "volume");
-        nanosleep(&pause, NULL);
+    if (may_take_reserve && take_reserve(bytes)) return;
+    if (atomic_load(&ending)) {
+        LOG(INF, "Disk full during shutdown; skipping the final flush. The next start replays "
+                 "the changes from the Raft log");
+        _exit(EXIT_SUCCESS);
     }
-}
-
-int open(const char *path, int flags, ...)
-{
-    va_list more;
-    va_start(more, flags);
-    unsigned mode = flags & O_CREAT ? va_arg(more, unsigned) : 0;
-    va_end(more);
-    return (int)with_room(SYS_openat, AT_FDCWD, path, flags, mode);
-}
-
-ssize_t write(int fd, const void *from, size_t bytes)
-{
-    return with_room(SYS_write, fd, from, (long)bytes, 0);
-}
-
-ssize_t pwrite(int fd, const void *from, size_t bytes, off_t at)
-{
-    return with_room(SYS_pwrite64, fd, from, (long)bytes, at);
+    if (++*waits % TELL_EVERY == TELL_FIRST)
+        LOG_CODE(ERR, LOG_DISK_FULL,
+                 "The disk is full, and the store's writes wait. Free some space or grow the "
+                 "volume");
+    nanosleep(&pause, NULL);
 }

@@ -85,7 +85,7 @@ static bool fails_on(enum call call, int fd)
     return readlink(link, path, sizeof path - 1) > 0 && fails(call, path);
 }
 
-/* store/kv/rocks_room.c makes RocksDB's open, write and pwrite through this. */
+/* Versions up to 0.3.0 call this for RocksDB's open, write and pwrite. */
 long syscall(long number, ...)
 {
     static long (*next)(long, ...);
@@ -111,6 +111,20 @@ int openat(int dir, const char *path, int flags, ...)
     unsigned mode = (flags & O_CREAT) != 0 ? va_arg(args, unsigned) : 0;
     va_end(args);
     return (int)syscall(SYS_openat, dir, path, flags, mode);
+}
+
+int open(const char *path, int flags, ...)
+{
+    va_list args;
+    va_start(args, flags);
+    unsigned mode = (flags & O_CREAT) != 0 ? va_arg(args, unsigned) : 0;
+    va_end(args);
+    return openat(AT_FDCWD, path, flags, mode);
+}
+
+ssize_t write(int fd, const void *from, size_t bytes)
+{
+    return syscall(SYS_write, fd, from, bytes);
 }
 
 FILE *fopen(const char *path, const char *mode)

@@ -1,4 +1,4 @@
-/* rocks_room_test.c - /dev/full is a disk without room; another file put in its place gives it some. */
+/* rocks_room_test.c - what a write of RocksDB does on a full disk. reserve_test.py has real ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,58 +8,45 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/uio.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "store/base/limits.h"
 #include "store/base/logger.h"
+#include "store/base/reserve_file.h"
 #include "store/kv/rocks_room.h"
 
-static void *write_both(void *fd)
-{
-    int to = *(int *)fd;
-    bool good = write(to, "abc", 3) == 3 && pwrite(to, "d", 1, 3) == 1;
-    return good ? fd : NULL;
-}
-
-static void a_write_waits_until_there_is_room(void **state)
+static void only_a_permitted_write_takes_the_reserve(void **state)
 {
     (void)state;
-    char path[] = "/tmp/rocks_room.XXXXXX", got[8];
-    const struct timespec while_full = {.tv_nsec = 100 * (long)NS_PER_MS};
-    int full = open("/dev/full", O_WRONLY | O_CLOEXEC), file = mkstemp(path);
-    assert_int_equal(open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), -1);
-    assert_int_equal(errno, EEXIST);
-    assert_true(full >= 0 && file >= 0);
-    pthread_t writer;
-    void *good = NULL;
-    assert_int_equal(pthread_create(&writer, NULL, write_both, &full), 0);
-    nanosleep(&while_full, NULL);
-    assert_int_equal(dup2(file, full), full);
-    assert_int_equal(pthread_join(writer, &good), 0);
-    assert_non_null(good);
-    assert_int_equal(pread(file, got, sizeof got, 0), 4);
-    assert_memory_equal(got, "abcd", 4);
-    close(full);
-    close(file);
-    unlink(path);
+    char dir[] = "/tmp/rocks_room.XXXXXX", path[64];
+    struct env *env = env_uv_new();
+    unsigned waits = 0;
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(reserve_file_fill(env, dir, RESERVE_FILE_STORE, MIB(1)), 0);
+    rocks_room_use_reserve(env, dir);
+    rocks_room_wait(KIB(256), false, &waits);
+    assert_int_equal(waits, 1);
+    assert_int_equal(reserve_file_left(env, dir), MIB(1));
+    rocks_room_wait(KIB(256), true, &waits);
+    assert_int_equal(waits, 1);
+    assert_in_range(reserve_file_left(env, dir), KIB(512), KIB(768));
+    rocks_room_use_reserve(NULL, NULL);
+    env_uv_free(env);
+    (void)snprintf(path, sizeof path, "%s/reserve-store", dir);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(dir), 0);
 }
 
-static void other_calls_and_other_errors_fail_at_once(void **state)
+static void the_calls_of_libc_fail_at_once(void **state)
 {
     (void)state;
-    struct iovec part = {.iov_base = (char[]){'a'}, .iov_len = 1};
     int full = open("/dev/full", O_WRONLY | O_CLOEXEC);
-    assert_int_equal(pwritev(full, &part, 1, 0), -1);
+    assert_int_equal(write(full, "a", 1), -1);
     assert_int_equal(errno, ENOSPC);
     close(full);
-    assert_int_equal(write(full, "a", 1), -1);
-    assert_int_equal(errno, EBADF);
 }
 
 static void quiet(enum logger_level level, const char *line)
@@ -75,7 +62,7 @@ static void a_process_that_closes_its_store_does_not_wait(void **state)
     if (child == 0) {
         logger_redirect(quiet);
         rocks_room_end();
-        (void)!write(open("/dev/full", O_WRONLY | O_CLOEXEC), "a", 1);
+        rocks_room_wait(1, true, &(unsigned){0});
         _exit(1);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
@@ -85,8 +72,8 @@ static void a_process_that_closes_its_store_does_not_wait(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_write_waits_until_there_is_room),
-        cmocka_unit_test(other_calls_and_other_errors_fail_at_once),
+        cmocka_unit_test(only_a_permitted_write_takes_the_reserve),
+        cmocka_unit_test(the_calls_of_libc_fail_at_once),
         cmocka_unit_test(a_process_that_closes_its_store_does_not_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
