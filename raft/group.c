@@ -288,6 +288,7 @@ static int open_log(struct group *g)
                              .dir = g->o.dir,
                              .identity = g->o.identity,
                              .cache_bytes = g->o.cache_bytes,
+                             .deferred_sync_ns = g->o.deferred_sync_ns,
                              .on_durable = on_durable,
                              .on_vote_durable = on_vote_durable,
                              .on_write = on_write,

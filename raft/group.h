@@ -54,6 +54,7 @@ struct group_options {
     struct transport transport;
     uint64_t log_bytes_max; /* while a member is away; default min(16 GiB, 20 % of the disk) */
     uint64_t cache_bytes;
+    uint64_t deferred_sync_ns; /* See log_options. */
     uint64_t absent_ns;     /* After this a member counts as gone for good; default ten minutes. */
     uint64_t voter_wait_ns; /* The wait for missing voters after all were down (election.h). */
     bool count_outages; /* Time without a leader counts for deadlines too. */
@@ -129,6 +130,7 @@ struct group_times {
     const struct stats_histogram *apply;  /* Applying one run of committed entries. */
     uint64_t writing;    /* The age of the oldest write to the log in flight; 0 if there is none. */
     uint64_t usual_sync; /* Twice the time that a majority of the other voters need for a sync. */
+    uint64_t deferred_sync; /* See log_options. */
 };
 struct group_times group_times(const struct group *g);
 /* As log_full, and nothing of it can be trimmed. */

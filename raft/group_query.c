@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "raft/core.h"
+#include "raft/group_log.h"
 #include "raft/salvage.h"
 
 bool group_leader_seen(const struct group *g)
@@ -34,8 +35,23 @@ uint64_t group_log_bytes(const struct group *g)
 }
 struct group_times group_times(const struct group *g)
 {
-    return (struct group_times){log_sync_times(g->log), &g->commit_times, &g->apply_times,
-                                io_oldest_write_ns(g), pace_usual_sync_ns(g)};
+    uint64_t writing = io_oldest_write_ns(g), syncing = log_syncing_ns(g->log);
+    return (struct group_times){.sync = log_sync_times(g->log),
+                                .commit = &g->commit_times,
+                                .apply = &g->apply_times,
+                                .writing = writing > syncing ? writing : syncing,
+                                .usual_sync = pace_usual_sync_ns(g),
+                                .deferred_sync = g->o.deferred_sync_ns};
+}
+
+bool group_log_needs_entry(const struct group *g)
+{
+    return group_running(g) && g->snapshot.armed && snapshot_would_trim(g);
+}
+
+const char *group_log_unsynced_file(const struct group *g, log_index i)
+{
+    return log_unsynced_file(g->log, i);
 }
 
 bool group_log_full(const struct group *g)

@@ -104,6 +104,7 @@ static void job_run(struct env_job *job)
     if (BUG(STORE_FILES_BEFORE_STATE) && f->rc == 0) f->rc = segments_delete(kv, &f->runs);
     if (!BUG(STORE_STATE_BEFORE_DATA) && f->rc == 0) f->rc = kv->ops->flush(kv, KV_DATA, true);
     if (f->rc != 0) return;
+    if (f->store->sync_log != NULL) f->store->sync_log(f->store->ctx);
     add_pages(f);
     f->rc = kv->ops->write(kv, f->batch);
     if (f->rc == 0) f->rc = kv->ops->flush(kv, KV_STATE, true);

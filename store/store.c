@@ -30,7 +30,6 @@
 #define SEGMENT_BYTES_MAX MIB(32)
 #define SEGMENT_BYTES_MIN KIB(256)
 #define HOLES_MAX 64                /* a gap in an open block; a longer one seals it */
-#define IDLE_NS (10 * NS_PER_S)
 
 /* ---- open, close ---- */
 
@@ -132,7 +131,8 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     s->fetches.ready_ctx = o->ctx;
     s->writer = store_writer_new(s->kv);
     s->written = cleaner_continue;
-    s->applied_when = env_mono(s->env);
+    s->sync_log = o->sync_log;
+    s->ctx = o->ctx;
     int rc = load(s);
     if (rc != 0) {
         if (err_exit(rc) == EXIT_CORRUPT) {
@@ -192,12 +192,6 @@ void store_close(struct store *s)
 
 /* ---- flush ---- */
 
-static bool is_dirty(const struct store *s)
-{
-    return s->log_at != s->flushed_at || s->pages.dirty_bytes > 0 ||
-           !list_empty(&s->dirty_streams) || !list_empty(&s->releasing) || !list_empty(&s->gone);
-}
-
 bool store_flush_due(const struct store *s)
 {
     if (s->flush != NULL) return false;
@@ -206,14 +200,25 @@ bool store_flush_due(const struct store *s)
     uint64_t log = bytes + (s->at.index - s->durable.index) * LOG_ENTRY_BYTES;
     if (log >= FLUSH_BYTES_MIN + FLUSH_STATE_FACTOR * (s->state_bytes + s->pages.dirty_bytes))
         return true;
-    if (pages_flush_due(&s->pages)) return true;
-    return is_dirty(s) && env_mono(s->env).ns - s->applied_when.ns >= IDLE_NS;
+    return pages_flush_due(&s->pages);
 }
 
 bool store_flush_useful(const struct store *s)
 {
     return s->pages.dirty_bytes > 0 || !list_empty(&s->releasing) || s->more_files ||
            rewrite_needs_flush(s);
+}
+
+bool store_flush_frees(const struct store *s)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i + 1 < s->segments.count; i++) {
+        const struct segment *g = &s->segments.at[i];
+        if (g->live_bytes != 0 || g->gone) continue;
+        if (g->moved_bytes != 0) return true; /* The cleaner may wait for its deletion. */
+        bytes += g->bytes;
+    }
+    return bytes >= SEGMENT_BYTES_MIN;
 }
 
 uint64_t store_unwritten(const struct store *s)
@@ -239,7 +244,6 @@ void store_applied(struct store *s, struct store_at at, uint64_t entry_bytes)
 {
     s->at = at;
     s->log_at += entry_bytes;
-    s->applied_when = env_mono(s->env);
     release_continue(s);
     store_trim(s);
 }

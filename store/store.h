@@ -33,6 +33,9 @@ struct store_options {
     uint64_t budget_bytes;       /* pages, tail, caches */
     uint64_t flush_bytes;        /* log bytes after which a state flush is due; default 128 MiB */
     void (*ready)(void *ctx);    /* store_reading is over; must not call the store. May be NULL */
+    /* Makes the log durable up to the running flush, if the caller defers its syncs (store.md rule
+     * 4). The store's worker calls it. May be NULL. */
+    void (*sync_log)(void *ctx);
     void *ctx;
 };
 
@@ -61,11 +64,13 @@ void store_put(struct store *s, struct text key, struct text value);
 void store_del(struct store *s, struct text key);
 /* Deletes the rows in [from, until), but not those that the flush puts afterwards. */
 void store_del_range(struct store *s, struct text from, struct text until);
-/* True when a flush should start soon: bytes applied since the last one, dirty pages, or idle and dirty. */
+/* True when a flush should start soon: bytes applied since the last one, or dirty pages. */
 bool store_flush_due(const struct store *s);
 /* Also with nothing applied since the last one: a block was repaired or cleaned, or there is more to delete than
  * it did. */
 bool store_flush_useful(const struct store *s);
+/* Returns true if a flush would delete more than it writes. */
+bool store_flush_frees(const struct store *s);
 /* About how many bytes the next flush writes. */
 uint64_t store_unwritten(const struct store *s);
 bool store_busy(const struct store *s); /* memory budget is full: hold publishers back */

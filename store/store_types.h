@@ -15,6 +15,7 @@
 #include "store/store.h"
 #include "store/subjects/subjects.h"
 #include "store/upkeep/damage.h"
+#include "store/upkeep/upkeep_space.h"
 
 struct flush;
 struct checkpoint;
@@ -33,7 +34,8 @@ struct store {
     uint64_t flush_bytes, segment_bytes, queue_bytes_max;
     struct store_at at;      /* applied last */
     struct store_at durable; /* of the last state flush */
-    struct mono applied_when;
+    void (*sync_log)(void *ctx); /* See store_options. */
+    void *ctx;
     uint64_t log_at;     /* bytes applied since open: ages what refers to entries */
     uint64_t flushed_at; /* log_at of the last state flush */
     uint64_t state_bytes; /* On disk, as of the last state flush. */
@@ -62,6 +64,7 @@ struct store {
     struct flush *flush;           /* NULL: none in progress */
     struct cleaner *cleaner;       /* NULL: idle */
     struct rewrite *rewrite;
+    struct upkeep_budget space;
     struct checkpoint *checkpoint; /* NULL: none in progress */
     struct scrub *scrub;           /* NULL: never started */
     uint64_t flushes, blocks_written, blocks_cleaned;

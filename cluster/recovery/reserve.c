@@ -9,6 +9,7 @@
 
 #define BYTES_MAX MIB(16)
 #define LOG_SHARE_32NDS 17 /* A little more than half, so that whole segments fit. */
+#define REWRITE_SHARE 32   /* of the disk; no file of the store is larger (node_disk.c). */
 #define START_BYTES MIB(4)
 /* The disk may have been full between two measurements, so the files are also checked this often.
  */
@@ -22,7 +23,8 @@ struct reserve {
     struct env_worker *worker;
     struct env_job job;
     bool busy;
-    uint64_t bytes; /* For the job: the size of both files together. */
+    uint64_t bytes;         /* For the job: the size of both files together. */
+    uint64_t rewrite_bytes; /* For the job: the store's file is larger by so much. */
 };
 
 /* After a failure, the next refill tries again. */
@@ -31,7 +33,8 @@ static void refill_run(struct env_job *job)
     struct reserve *r = CONTAINER_OF(job, struct reserve, job);
     uint64_t log_bytes = r->bytes / 32 * LOG_SHARE_32NDS;
     if (reserve_file_fill(r->env, r->dir, RESERVE_FILE_LOG, log_bytes) != 0) return;
-    (void)!reserve_file_fill(r->env, r->dir, RESERVE_FILE_STORE, r->bytes - log_bytes);
+    (void)!reserve_file_fill(r->env, r->dir, RESERVE_FILE_STORE,
+                             r->bytes - log_bytes + r->rewrite_bytes);
 }
 
 static void refill_done(struct env_job *job)
@@ -59,8 +62,13 @@ void reserve_free(struct reserve *r)
     free(r);
 }
 
-/* The files are at most half of the limit, so that freeing them never lets publishes in again. */
-void reserve_update(struct reserve *r, uint64_t total, uint64_t left, uint64_t limit)
+/* The fixed part of the files is at most half of the limit, so that freeing it never lets publishes
+ * in again. */
+void reserve_update(struct reserve *r,
+                    uint64_t total,
+                    uint64_t left,
+                    uint64_t limit,
+                    uint64_t rewrite_bytes)
 {
     uint64_t now_ns = env_mono(r->env).ns;
     uint64_t bytes = limit < total / 8 ? limit / 2 : total / 16;
@@ -74,12 +82,27 @@ void reserve_update(struct reserve *r, uint64_t total, uint64_t left, uint64_t l
                  "files in %s last; free some space or grow the volume",
                  r->dir);
     }
-    if (left <= limit + limit / 4 + 2 * bytes || now_ns < r->refill_due.ns) return;
+    if (rewrite_bytes > total / REWRITE_SHARE) rewrite_bytes = total / REWRITE_SHARE;
+    rewrite_bytes -= rewrite_bytes % (bytes / 4); /* The file is resized in few steps. */
+    uint64_t plenty = limit + limit / 4 + 2 * bytes;
+    if (left <= plenty) return;
+    uint64_t held = r->warned ? 0 : r->rewrite_bytes;
+    if (rewrite_bytes > held && left - plenty < rewrite_bytes - held) rewrite_bytes = held;
+    bool resize = rewrite_bytes > r->rewrite_bytes || rewrite_bytes < r->rewrite_bytes / 2;
+    if (!resize && now_ns < r->refill_due.ns) return;
     r->warned = false;
     r->refill_due.ns = now_ns + REFILL_NS;
     r->busy = true;
     r->bytes = bytes;
+    r->rewrite_bytes = rewrite_bytes;
     env_submit(r->env, r->worker, &r->job);
+}
+
+uint64_t reserve_for_rewrites(const struct reserve *r)
+{
+    uint64_t held = reserve_file_left(r->env, r->dir);
+    uint64_t flushes = r->bytes == 0 ? BYTES_MAX / 8 : r->bytes / 8;
+    return held > flushes ? held - flushes : 0;
 }
 
 void reserve_release_for_start(struct env *env, const char *log_dir)

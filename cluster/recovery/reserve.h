@@ -13,8 +13,14 @@ struct reserve;
 struct reserve *reserve_new(struct env *env, const char *log_dir);
 /* Waits for the worker. NULL is harmless. */
 void reserve_free(struct reserve *r);
-/* Takes a measurement: the disk's size, its free bytes, and the limit below which publishes are
- * refused. */
-void reserve_update(struct reserve *r, uint64_t total, uint64_t left, uint64_t limit);
+/* Takes a measurement: the disk's size, its free bytes, the limit below which publishes are
+ * refused, and the bytes that the store needs to rewrite one of its files. */
+void reserve_update(struct reserve *r,
+                    uint64_t total,
+                    uint64_t left,
+                    uint64_t limit,
+                    uint64_t rewrite_bytes);
+/* Returns the part of the store's reserve that a rewrite may use. The rest is for flushes. */
+uint64_t reserve_for_rewrites(const struct reserve *r);
 /* Frees the store's reserve if the disk is too full for the node to start. Blocking. */
 void reserve_release_for_start(struct env *env, const char *log_dir);

@@ -126,8 +126,9 @@ static void check(struct env_timer *t)
     node_life_check(&n->life, n->group, n->self, n->flush.flushed);
     node_recovery_check(n);
     check_apply(n);
+    node_trim_check(n);
     if (++n->checks % IDLE_FLUSH_CHECKS != 0) return;
-    node_flush_start(n);
+    node_flush_idle(n);
     level_watch_look(n);
     if (n->cluster != NULL) cluster_log_hindrance(n->cluster, group_leader(n->group));
 }
@@ -226,6 +227,7 @@ static int open_group(struct node *n, const char *log_dir)
         .phase = n->life.phase,
         .state_index = n->life.boots.flushed,
         .voter_wait_ns = n->o.voter_wait_ns,
+        .deferred_sync_ns = n->o.deferred_sync_ns,
         .count_outages = n->o.count_outages,
         .read_leases = n->o.broker.read_leases,
         .rejoin = n->life.rejoin,
@@ -279,8 +281,12 @@ static int open_state(struct node *n, const char *data_dir)
                  err_text(rc));
     }
     if (rc != 0) return rc;
-    struct store_options so = {
-        .env = n->o.env, .kv = kv, .budget_bytes = budget, .ready = store_ready, .ctx = n};
+    struct store_options so = {.env = n->o.env,
+                               .kv = kv,
+                               .budget_bytes = budget,
+                               .ready = store_ready,
+                               .sync_log = node_flush_sync_log,
+                               .ctx = n};
     /* The log goes only as far as the state is durable. */
     if (n->o.disk_reserve != 0) so.flush_bytes = node_disk_flush_bytes(n->o.env, data_dir);
     if (n->o.log_bytes_max != 0 && n->o.log_bytes_max / 4 < FLUSH_BYTES)
@@ -405,12 +411,14 @@ static void node_abandon(struct node *n)
 
 int node_open(const struct node_options *o, struct node **out)
 {
+    CHECK(!o->clustered || o->deferred_sync_ns == 0);
     struct node *n = check_alloc(sizeof *n);
     n->o = *o;
     n->o.broker.env = o->env;
     n->o.broker.net = o->net;
     if (n->o.broker.server_name == NULL) n->o.broker.server_name = n->o.broker.server_id;
     env_timer_init(o->env, &n->check, check);
+    node_trim_start(n);
     n->watcher.origin_ctx = n;
     uint64_t incarnation = 0, boots = 0;
     int rc = o->broker.jetstream ? open_jetstream(n) : 0;
@@ -525,6 +533,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     n->stopped = done;
     n->stopped_ctx = ctx;
     env_timer_stop(&n->check);
+    node_trim_stop(n);
     node_recovery_stop(n);
     node_site_stop(n);
     node_unused_stop(n);

@@ -28,6 +28,7 @@ struct node_options {
     bool clustered;
     struct cluster_options cluster; /* The settings; the node adds its identity and callbacks. */
     uint64_t voter_wait_ns; /* The wait for missing voters after all nodes were down; 0: none. */
+    uint64_t deferred_sync_ns; /* See log_options. It must be 0 if `clustered`. */
     bool count_outages;     /* Time without a leader counts for deadlines too. */
     uint64_t budget_bytes, log_bytes_max;
     uint64_t apply_work; /* For tests: apply pauses after this much work. 0: at the deadline. */

@@ -2,8 +2,10 @@
 
 #include "cluster/recovery/reserve.h"
 #include "cmd/node/node_impl.h"
+#include "store/upkeep/upkeep_space.h"
 
 #define FLUSH_SHARE 32 /* of the disk */
+#define EXHAUSTED_BYTES KIB(256)
 #define FLUSH_NS (5 * NS_PER_S) /* so long apply may wait for a store that is only busy */
 
 /* Nobody waits for the store's writes until its memory is full; then apply does. */
@@ -22,7 +24,13 @@ static struct disk_load load(void *ctx)
 static void measured(void *ctx, uint64_t total, uint64_t left, uint64_t limit)
 {
     struct node *n = ctx;
-    reserve_update(n->disk.reserve, total, left, limit);
+    struct reserve *reserve = n->disk.reserve;
+    reserve_update(reserve, total, left, limit, upkeep_space_needed(n->store));
+    struct upkeep_space space = {.free_bytes = left, .limit_bytes = limit, .full = n->disk.full};
+    space.unwritten_bytes = store_unwritten(n->store);
+    if (left < limit) space.reserve_bytes = reserve_for_rewrites(reserve);
+    upkeep_space_measured(n->store, space);
+    n->disk.exhausted = left < EXHAUSTED_BYTES;
     n->disk.free_bytes = left > limit ? left - limit : 0;
     broker_disk_space(n->broker, n->disk.full, n->disk.free_bytes);
 }
@@ -51,7 +59,7 @@ static void low(void *ctx)
 {
     struct node *n = ctx;
     node_life_trim(&n->life);
-    node_flush_start(n);
+    node_flush_upkeep(n);
 }
 
 /* Not group_leads: who is elected while its store hangs never gets that far. */

@@ -11,6 +11,7 @@ struct node_disk {
     struct reserve *reserve;
     uint64_t free_bytes; /* Above the reserve. */
     bool full;
+    bool exhausted; /* The store's next write will take space from its reserve. */
     bool aims; /* The last handover named its target. */
 };
 

@@ -16,6 +16,7 @@
 #include "cmd/node/node_recovery.h"
 #include "cmd/node/node_rewrite.h"
 #include "cmd/node/node_site.h"
+#include "cmd/node/node_trim.h"
 #include "cmd/node/node_unused.h"
 #include "store/state/state.h"
 #include "store/store.h"
@@ -39,6 +40,7 @@ struct node {
     struct broker *broker;
     node_id self;
     struct node_flush flush;
+    struct node_trim trim;
     struct node_listen listen;
     bool stopping;
     bool closing;                /* The clients are gone, and apply begins no new entry. */

@@ -1,7 +1,8 @@
 /* node_rewrite.c - see node_rewrite.h.
  *
  * The log deletes a file only when the state is flushed beyond it and a later entry is applied. An
- * idle cluster makes no entries, so this node proposes a command that changes nothing.
+ * idle cluster makes no entries, so this node proposes a command that changes nothing
+ * (node_trim.h).
  *
  * The file log/erased holds the number of erased messages that have left the log. It differs from
  * the store's number after a crash, and after adopting a checkpoint that holds later erasures. If
@@ -22,16 +23,15 @@
 
 #define STEP_NS (1500 * NS_PER_MS)   /* Each step may flush the state. */
 #define CONVERT_NS (500 * NS_PER_MS) /* Instead of that, while the key changes. */
-#define LOOK_NS (100 * NS_PER_MS)
-#define TRIM_NS (5 * NS_PER_MS) /* The log is trimmed by one piece for each applied entry. */
-#define DISCARD_EVERY_NS (10 * NS_PER_S)
+/* Erases gather for so long between two rewrites. The manual promises their removal in 30 s. */
+#define GATHER_NS (15 * NS_PER_S)
 #define PATH_BYTES (QUARANTINE_DIR_BYTES + 32)
 
 struct node_rewrite {
     struct node *node;
     struct env *env;
     struct env_timer timer;
-    struct mono step_due, discard_due;
+    struct mono discard_due;
     char log_dir[PATH_BYTES];
     uint64_t erased;    /* The erasures that the last or the running discard covers. */
     bool discarding;    /* The log is replacing its files. */
@@ -96,14 +96,6 @@ static void record_done(struct env_job *job)
     r->log_converted = true;
 }
 
-static void propose_nothing(struct node_rewrite *r)
-{
-    struct group *g = r->node->group;
-    if (group_leader(g) == 0) return;
-    entry_put_level(propose_open(g, 16), &(struct command_level){state_level(r->node->state)});
-    propose_close(g, NULL);
-}
-
 static void step_log(struct node_rewrite *r)
 {
     struct group *g = r->node->group;
@@ -112,7 +104,7 @@ static void step_log(struct node_rewrite *r)
     if (!r->discarding && needed && env_mono(r->env).ns >= r->discard_due.ns) {
         r->discarding = true;
         r->erased = erasures;
-        r->discard_due.ns = env_mono(r->env).ns + DISCARD_EVERY_NS;
+        r->discard_due.ns = env_mono(r->env).ns + GATHER_NS;
         discard_start(g);
     }
     if (!r->discarding) return;
@@ -120,8 +112,8 @@ static void step_log(struct node_rewrite *r)
         submit(r, record_run, record_done);
         return;
     }
-    node_flush_start(r->node);
-    propose_nothing(r);
+    node_flush_upkeep(r->node);
+    node_trim_propose(r->node);
 }
 
 /* ---- the end of a conversion ---- */
@@ -167,7 +159,7 @@ static void step(struct node_rewrite *r)
 {
     struct node *n = r->node;
     bool store_converted = converting(r) && rewrite_convert(n->store);
-    if (rewrite_needs_flush(n->store)) node_flush_start(n);
+    if (rewrite_needs_flush(n->store)) node_flush_upkeep(n);
     if (!r->busy) step_log(r);
     if (!r->busy && store_converted && r->log_converted) submit(r, finish_run, finish_done);
 }
@@ -175,17 +167,8 @@ static void step(struct node_rewrite *r)
 static void tick(struct env_timer *t)
 {
     struct node_rewrite *r = CONTAINER_OF(t, struct node_rewrite, timer);
-    struct group *g = r->node->group;
-    uint64_t now_ns = env_mono(r->env).ns;
-    bool trims = r->discarding && discard_needs_entry(g);
-    env_timer_start(t, trims ? TRIM_NS : r->discarding ? LOOK_NS : step_ns(r));
-    if (r->node->life.phase != PHASE_SERVING && r->node->life.phase != PHASE_REJOINING) return;
-    if (now_ns >= r->step_due.ns || !r->discarding) {
-        r->step_due.ns = now_ns + step_ns(r);
-        step(r);
-    } else if (trims && propose_outstanding(g) == 0) {
-        propose_nothing(r);
-    }
+    env_timer_start(t, step_ns(r));
+    if (r->node->life.phase == PHASE_SERVING || r->node->life.phase == PHASE_REJOINING) step(r);
 }
 
 struct node_rewrite *node_rewrite_new(struct node *n)
@@ -195,6 +178,7 @@ struct node_rewrite *node_rewrite_new(struct node *n)
     r->env = n->o.env;
     (void)snprintf(r->log_dir, sizeof r->log_dir, "%s/log", n->life.quarantine.dir);
     r->erased = load_erased(r);
+    rewrite_gather(n->store, GATHER_NS);
     if (converting(r)) {
         LOG(INF, "Encryption: rewriting older data in the background, %s",
             r->env->keys->current != 0 ? "with the current key" : "to store it unencrypted");

@@ -15,11 +15,6 @@ bool discard_running(const struct group *g)
     return log_discarding(g->log);
 }
 
-bool discard_needs_entry(const struct group *g)
-{
-    return group_running(g) && g->snapshot.armed && snapshot_would_trim(g);
-}
-
 bool discard_due(const struct group *g)
 {
     if (!log_discarded(g->log, log_first(g->log))) return false;

@@ -9,7 +9,5 @@
 void discard_start(struct group *g);
 /* Returns true while one of those files is left. */
 bool discard_running(const struct group *g);
-/* Returns true if applying one more entry will trim the log. */
-bool discard_needs_entry(const struct group *g);
 /* Returns true if the log should now be trimmed for the sake of its old files. */
 bool discard_due(const struct group *g);

@@ -151,6 +151,7 @@ int log_open(const struct log_options *o, struct log **out)
     log_run_reset(&l->index, 1);
     log_run_reset(&l->open_run, 1);
     int rc = log_load(l);
+    if (rc == 0) rc = log_deferred_start(l);
     if (rc != 0) {
         log_close(l);
         return rc;
@@ -163,6 +164,7 @@ int log_open(const struct log_options *o, struct log **out)
 void log_close(struct log *l)
 {
     log_writer_free(l);
+    log_deferred_stop(l);
     log_read_cancel_all(l);
     log_scrub_free(l);
     for (size_t i = 0; i < l->queue.count; i++)

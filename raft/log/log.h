@@ -27,6 +27,9 @@ struct log_options {
     uint32_t group;    /* 0 */
     uint64_t cache_bytes;   /* payloads kept in memory; default 32 MiB */
     uint64_t segment_bytes; /* default 16 MiB, less on a volume below 4 GiB */
+    /* Unless it is 0, entries count as durable when the kernel has them, and are synced so much
+     * later (log_deferred.h). Only for a group of one. */
+    uint64_t deferred_sync_ns;
     /* Everything up to index is durable. On the loop, in order. */
     void (*on_durable)(void *ctx, log_index index);
     /* All votes stored up to this number are durable. */
@@ -53,6 +56,13 @@ struct log_vote log_vote(const struct log *l);
 uint64_t log_total_bytes(const struct log *l); /* of retained entries, before they are packed */
 /* Returns the durations, in ns, of writing and syncing one batch. */
 const struct stats_histogram *log_sync_times(const struct log *l);
+/* Returns the age of the deferred sync in flight; 0 if there is none. */
+uint64_t log_syncing_ns(const struct log *l);
+/* Returns the file whose sync makes entry i and all before it safe from a power cut; NULL if they
+ * are safe. The entry must have been announced. The path is valid until the log changes. */
+const char *log_unsynced_file(const struct log *l, log_index i);
+/* Syncs such a file, even after the log was closed. A failure ends the process. Thread: any. */
+void log_sync_file(struct env *env, const char *path);
 bool log_idle(const struct log *l);            /* nothing queued or in flight */
 
 /* Appends at last + 1; takes over the reference of payload. */

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "raft/log/log.h"
+#include "raft/log/log_deferred.h"
 #include "raft/log/log_pack.h"
 #include "raft/log/log_seal.h"
 #include "raft/log/meta.h"
@@ -48,6 +49,7 @@ struct log_flight {
     size_t buffer_pages;
     struct log_packer packer;
     struct log_sealer sealer;
+    bool deferred;    /* The batch is written without a sync. */
     uint64_t took_ns; /* Time that the writer thread needed for the batch. */
     /* What its end announces. */
     log_index last;
@@ -126,6 +128,7 @@ struct log {
     uint32_t number_next;
     struct log_flight flight;
     struct log_prepare prepare;
+    struct log_deferred deferred;
     struct stats_histogram sync_times;
 
     struct list reads;
@@ -139,6 +142,11 @@ struct log {
 uint32_t log_size_first(const struct log *l);
 /* Pages of the segment to be made next. */
 uint32_t log_size_next(const struct log *l);
+/* With deferred syncs, segments are written through the page cache. */
+static inline bool log_cached(const struct log *l)
+{
+    return l->options.deferred_sync_ns != 0;
+}
 /* Is it a size that segments are made with? */
 bool log_size_whole(const struct log *l, uint32_t pages);
 void log_add_segment(struct log *l, struct segment *s);
@@ -161,7 +169,7 @@ NODISCARD int log_load(struct log *l);
 /* log_scan.c */
 struct log_scan {
     struct segment *segment;
-    uint32_t last_page;  /* out: where the newest batch begins; 0: there is only the head */
+    uint32_t last_page;  /* out: where the batches begin that may lack a sync; 0: the head may, too */
     uint32_t torn_pages; /* out: from open_page on, parts of a write that never ended */
 };
 /* Moves `written`, `next_batch` and the log's members about the open segment from the segment's

@@ -101,7 +101,7 @@ static int open_file(struct load *d, uint32_t number, uint8_t *page)
 {
     struct segment *s;
     bool good = false;
-    int rc = segment_open(d->l->env, d->l->dir, number, &s);
+    int rc = segment_open(d->l->env, d->l->dir, number, log_cached(d->l), &s);
     if (rc != 0) return rc;
     if (s->pages > 0) {
         rc = segment_read(s, 0, page, 1);
@@ -328,10 +328,11 @@ static int settle(struct load *d)
     while (rc == 0 && d->unclear_count > 0)
         rc = free_unclear(d, d->unclear[--d->unclear_count]);
     if (rc == 0 && d->scan.torn_pages > 0) {
-        LOG(INF,
-            "Raft log in %s: discarded %u pages of an unfinished, unacknowledged write after entry "
-            "%llu",
-            d->l->dir, d->scan.torn_pages, (unsigned long long)d->l->written.last);
+        LOG(INF, "Raft log in %s: discarded %u pages of %s after entry %llu", d->l->dir,
+            d->scan.torn_pages,
+            d->l->deferred.found ? "writes whose deferred sync did not complete"
+                                 : "an unfinished, unacknowledged write",
+            (unsigned long long)d->l->written.last);
         rc = wipe(d->scan.segment, d->l->open_page, d->scan.torn_pages);
     }
     return rc == 0 ? renew_newest(d) : rc;
@@ -381,7 +382,8 @@ static int create_first(struct log *l)
     if (l->free_count > 0)
         s = l->free[--l->free_count];
     else
-        rc = segment_create(l->env, l->dir, l->number_next++, log_size_next(l), false, &s);
+        rc = segment_create(l->env, l->dir, l->number_next++, log_size_next(l), log_cached(l),
+                            log_cached(l), &s);
     if (rc != 0) return rc;
     struct segment_head head = {.state = l->written, .pages = s->pages};
     log_add_segment(l, s);
@@ -397,6 +399,8 @@ static int load_files(struct load *d)
     int rc = open_files(d);
     l->durable = UINT64_MAX; /* what is loaded may be evicted from the cache */
     if (rc == 0) rc = scan_newest(d);
+    if (rc == 0 && l->next_batch <= l->deferred.found_batch)
+        rc = damaged_log(d, "batches that were synced are missing");
     if (rc == 0) rc = load_older(d, &kept);
     if (rc == 0) rc = check_vote(d);
     if (rc != 0) return rc;
@@ -441,6 +445,7 @@ int log_load(struct log *l)
 {
     int rc = l->env->ops->mkdir(l->env, l->dir);
     if (rc == 0) rc = load_meta(l);
+    if (rc == 0) rc = log_deferred_load(l);
     if (rc != 0) return rc;
     struct load d = {.l = l};
     rc = load_files(&d);

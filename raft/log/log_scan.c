@@ -5,7 +5,7 @@
  * only when n is durable, so at most one batch can be incomplete, and it is the last: from there to
  * the end of the file each sector must be of batch n, older, zero, or cut in the middle. A sector
  * stamped n + 1 says that n was durable: damage. So does one that is none of these, whether or not
- * n was acknowledged. */
+ * n was acknowledged. With deferred syncs only the file `synced` proves a batch (log_deferred.h). */
 #include "raft/log/log_impl.h"
 
 #include <stdlib.h>
@@ -179,10 +179,11 @@ static int judge_tail(struct reading *r)
         enum log_page_state state =
             log_page_judge(&r->l->owner, page, number, r->l->next_batch, &sector);
         uint64_t at = (uint64_t)number * LOG_PAGE_BYTES + sector * LOG_PAGE_SECTOR_BYTES;
+        if (state == LOG_PAGE_OLDER || state == LOG_PAGE_ZERO) continue;
+        scan->torn_pages = number - r->l->open_page + 1;
+        if (log_deferred_unproven(r->l, r->l->next_batch)) continue;
         if (state == LOG_PAGE_BAD) return damaged(r, at, "bad checksum");
         if (state == LOG_PAGE_NEWER) return damaged(r, at, "a batch before this one is damaged");
-        if (state == LOG_PAGE_NEW || state == LOG_PAGE_TORN)
-            scan->torn_pages = number - r->l->open_page + 1;
     }
     return 0;
 }
@@ -202,7 +203,7 @@ static int next_batch(struct reading *r)
         if (rc != 0) return rc;
     }
     r->l->chain = chain;
-    scan->last_page = r->l->open_page;
+    if (!log_deferred_unproven(r->l, r->l->next_batch - 1)) scan->last_page = r->l->open_page;
     r->l->open_page += r->pages;
     r->l->next_batch++;
     return 0;

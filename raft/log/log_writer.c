@@ -8,6 +8,8 @@
  *   by itself, so that a batch's presence proves all before it.
  * 4 writer_done: segments below a durable floor are free; votes and entries are announced; kick.
  *
+ * With deferred syncs, log_deferred.c syncs a batch of commands later, and frees the segments.
+ *
  * A write or sync that fails ends the node: after a failed fdatasync the kernel may hold the pages
  * clean, and the next call would report success for bytes that are gone. */
 #include "raft/log/log_impl.h"
@@ -84,7 +86,9 @@ static void write_batch(struct log *l, struct log_flight *f)
     struct log_page_head head = {
         .kind = LOG_PAGE_BATCH, .pages = f->pages, .content = f->content, .seq = f->segment->seq};
     log_page_seal(&l->owner, &head, f->batch, f->page, pages, &l->chain);
-    must(l, "write", segment_write(f->segment, f->page, pages, f->pages));
+    must(l, "write",
+         f->deferred ? segment_write_unsynced(f->segment, f->page, pages, f->pages)
+                     : segment_write(f->segment, f->page, pages, f->pages));
 }
 
 static void write_roll(struct log *l, struct log_flight *f)
@@ -124,7 +128,8 @@ static void prepare_run(struct env_job *job)
         must(l, "removing a segment", segment_remove(s));
         return;
     }
-    p->rc = segment_create(l->env, l->dir, p->number, p->pages, p->sparse, &p->segment);
+    p->rc = segment_create(l->env, l->dir, p->number, p->pages, p->sparse, log_cached(l),
+                           &p->segment);
     if (p->rc != E_FULL) must(l, "making a segment", p->rc);
 }
 
@@ -135,7 +140,7 @@ static void prepare(struct log *l, uint32_t pages)
     l->prepare.busy = true;
     l->prepare.number = l->number_next++;
     l->prepare.pages = pages;
-    l->prepare.sparse = l->open_page > SPARSE_BATCH_PAGES * l->open_batches;
+    l->prepare.sparse = log_cached(l) || l->open_page > SPARSE_BATCH_PAGES * l->open_batches;
     env_submit(l->env, l->preparer, &l->prepare.job);
 }
 
@@ -159,13 +164,15 @@ static struct segment *take_free(struct log *l, uint32_t pages)
 static bool surplus(const struct log *l, const struct segment *s)
 {
     if (s->discarded || s->pages > l->segment_pages || s->pages < log_size_first(l)) return true;
-    if (l->free_count > 1 && env_mono(l->env).ns - s->freed.ns >= FREE_NS) return true;
+    bool spare = l->free_count > 1 || s->pages > log_size_next(l);
+    if (spare && env_mono(l->env).ns - s->freed.ns >= FREE_NS) return true;
     return l->free_count > LOG_FREE_SEGMENTS_MAX;
 }
 
 static void remove_surplus(struct log *l)
 {
-    if ((l->free_count > 1 || log_discarding(l)) && !l->prepare.aging) {
+    bool spare = l->free_count > 1 || (l->free_count == 1 && l->free[0]->pages > log_size_next(l));
+    if ((spare || log_discarding(l)) && !l->prepare.aging) {
         l->prepare.aging = true;
         env_timer_start(&l->prepare.aged, FREE_NS / 4);
     }
@@ -386,6 +393,8 @@ static void plan_op(struct log *l, const struct log_op *op)
 {
     struct log_flight *f = &l->flight;
     log_record_apply(&op->record, op->payload.at, &l->written);
+    bool command = op->record.kind == LOG_RECORD_ENTRY && op->record.type == LOG_COMMAND;
+    if (!command && op->record.kind != LOG_RECORD_FLOOR) f->deferred = false;
     if (op->record.kind == LOG_RECORD_VOTE) f->vote_number++;
     if (op->record.kind == LOG_RECORD_TRUNCATE || op->record.kind == LOG_RECORD_RESET)
         l->cuts_queued--;
@@ -405,6 +414,7 @@ static void plan_batch(struct log *l, const struct plan *p)
     f->pages = (uint32_t)log_page_count(p->content);
     f->content = (uint32_t)p->content;
     f->batch = l->next_batch++;
+    f->deferred = l->deferred.running;
     for (size_t i = 0; i < f->count; i++)
         plan_op(l, &f->ops[i]);
     f->last = l->written.last;
@@ -441,7 +451,7 @@ static void writer_done(struct env_job *job)
 {
     struct log_flight *f = CONTAINER_OF(job, struct log_flight, job);
     struct log *l = CONTAINER_OF(f, struct log, flight);
-    stats_add(&l->sync_times, f->took_ns);
+    if (!f->deferred) stats_add(&l->sync_times, f->took_ns);
     place_batch(l);
     for (size_t i = 0; i < f->count; i++)
         slice_release(&f->ops[i].payload);
@@ -450,7 +460,8 @@ static void writer_done(struct env_job *job)
     f->sealed = NULL;
     /* The buffers of one large entry are not kept for ever. */
     if (f->buffer_pages > LOG_BATCH_BYTES_MAX / LOG_PAGE_CONTENT + 1) free_buffers(f);
-    log_writer_recycle(l, f->keep_seq);
+    if (l->deferred.running) log_deferred_written(l);
+    if (!f->deferred) log_writer_recycle(l, f->keep_seq);
     if (l->queue.count > 0) env_defer(l->env, &l->defer);
     if (l->options.on_write != NULL) l->options.on_write(l->options.ctx, true);
     announce(l);

@@ -17,7 +17,6 @@
 #include "store/base/logger.h"
 #include "store/base/reserve_file.h"
 
-#define OPEN_FLAGS (ENV_READ | ENV_WRITE | (BUG(LOG_SYNC_LEFT_OUT) ? 0 : ENV_DIRECT))
 #define ZERO_PAGES 256u /* one write while a new file is zeroed: 1 MiB */
 #define INDEX_HEAD_BYTES 16u
 #define INDEX_ENTRY_BYTES 17u
@@ -47,11 +46,16 @@ static struct segment *segment_new(struct env *env, const char *dir, uint32_t nu
     return s;
 }
 
-int segment_open(struct env *env, const char *dir, uint32_t number, struct segment **out)
+static int open_flags(bool cached)
+{
+    return ENV_READ | ENV_WRITE | (cached || BUG(LOG_SYNC_LEFT_OUT) ? 0 : ENV_DIRECT);
+}
+
+int segment_open(struct env *env, const char *dir, uint32_t number, bool cached, struct segment **out)
 {
     struct segment *s = segment_new(env, dir, number);
     uint64_t bytes = 0;
-    int rc = env->ops->file_open(env, s->path, OPEN_FLAGS, &s->file);
+    int rc = env->ops->file_open(env, s->path, open_flags(cached), &s->file);
     if (rc == 0) rc = env->ops->file_size(s->file, &bytes);
     if (rc == 0 && bytes / LOG_PAGE_BYTES > UINT32_MAX / LOG_PAGE_BYTES) rc = E_CORRUPT;
     if (rc != 0) {
@@ -89,10 +93,11 @@ int segment_create(struct env *env,
                    uint32_t number,
                    uint32_t pages,
                    bool sparse,
+                   bool cached,
                    struct segment **out)
 {
     struct segment *s = segment_new(env, dir, number);
-    int rc = env->ops->file_open(env, s->path, OPEN_FLAGS | ENV_CREATE | ENV_EXCL, &s->file);
+    int rc = env->ops->file_open(env, s->path, open_flags(cached) | ENV_CREATE | ENV_EXCL, &s->file);
     if (rc == 0) rc = fill(s, pages, sparse);
     if (rc == E_FULL && s->file != NULL) {
         rc = reserve_file_cover(env, dir, s->file, (uint64_t)pages * LOG_PAGE_BYTES);
@@ -146,9 +151,14 @@ int segment_read(struct segment *s, uint64_t page, uint8_t *to, size_t pages)
     return rc;
 }
 
+int segment_write_unsynced(struct segment *s, uint64_t page, const uint8_t *from, size_t pages)
+{
+    return s->env->ops->file_write(s->file, page * LOG_PAGE_BYTES, from, pages * LOG_PAGE_BYTES);
+}
+
 int segment_write(struct segment *s, uint64_t page, const uint8_t *from, size_t pages)
 {
-    int rc = s->env->ops->file_write(s->file, page * LOG_PAGE_BYTES, from, pages * LOG_PAGE_BYTES);
+    int rc = segment_write_unsynced(s, page, from, pages);
     if (BUG(LOG_SYNC_LEFT_OUT)) return rc;
     return rc == 0 ? s->env->ops->file_sync(s->file) : rc;
 }

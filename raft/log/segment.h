@@ -27,7 +27,9 @@ struct segment_head {
 
 /* The number in a file's name; false: not a segment. */
 bool segment_parse_name(const char *name, uint32_t *number);
-NODISCARD int segment_open(struct env *env, const char *dir, uint32_t number, struct segment **out);
+/* With `cached`, reads and writes go through the page cache. */
+NODISCARD int
+segment_open(struct env *env, const char *dir, uint32_t number, bool cached, struct segment **out);
 /* Creates a file that reads as zeros, durable with its name. With `sparse` the file system only
  * reserves the space where it can, which costs no writes now but a little in each later sync. */
 NODISCARD int segment_create(struct env *env,
@@ -35,12 +37,15 @@ NODISCARD int segment_create(struct env *env,
                              uint32_t number,
                              uint32_t pages,
                              bool sparse,
+                             bool cached,
                              struct segment **out);
 void segment_close(struct segment *s);           /* NULL is harmless */
 NODISCARD int segment_remove(struct segment *s); /* closes and deletes */
 /* Logs what is wrong at that offset, and returns E_CORRUPT. */
 int segment_damaged(const struct segment *s, uint64_t at, const char *why);
 NODISCARD int segment_read(struct segment *s, uint64_t page, uint8_t *to, size_t pages);
+NODISCARD int
+segment_write_unsynced(struct segment *s, uint64_t page, const uint8_t *from, size_t pages);
 /* Written and synced. */
 NODISCARD int segment_write(struct segment *s, uint64_t page, const uint8_t *from, size_t pages);
 

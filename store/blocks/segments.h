@@ -19,6 +19,7 @@ struct segment {
     bool emptying;  /* The cleaner has begun to move its blocks. */
     bool outdated;  /* Its file must be replaced, as after a change of key (upkeep/rewrite.c). */
     uint64_t erase_round; /* The round that must delete its file; 0: it holds no erased message. */
+    uint64_t moved_bytes; /* Its live bytes when the cleaner last began on it. */
     uint64_t tried; /* state flushes when it was last cleaned: what then still lives must wait */
 };
 

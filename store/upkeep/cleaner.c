@@ -17,10 +17,12 @@
 #include "store/kv/data_scan.h"
 #include "store/messages/store_stream.h"
 #include "store/messages/store_writer.h"
+#include "store/upkeep/rewrite.h"
 
 #define READ_BYTES MIB(4)  /* at a time: a turn of the loop moves at most that */
 #define STORE_SHARE 2      /* clean when less than 1/2 of the store's bytes live */
 #define SEGMENT_PERCENT 60 /* and only segments of which less lives */
+#define SHORT_PERCENT 95   /* instead of both, when disk space is short */
 #define SEGMENTS_MIN 4     /* below that many segments' bytes there is nothing to gain */
 #define SOURCES_MAX 64     /* blocks that become one */
 /* Each state flush closes a segment, however little came: under a trickle that is a file of a few
@@ -28,7 +30,7 @@
  * it is so many times the largest of them: a byte moves a few times in its life. */
 #define MERGE_MIN 8
 #define MERGE_GROWTH 4
-#define CONVERTED_MAX 4 /* Segments that a conversion may empty before a flush deletes their files. */
+#define MARKED_MAX 4 /* Marked segments that may be emptied before a flush deletes their files. */
 
 struct read_block {
     uint64_t number;
@@ -232,20 +234,21 @@ static struct run deadest(const struct store *s)
 {
     const struct segments *g = &s->segments;
     struct segment *best = NULL;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, percent = upkeep_space_short(s) ? SHORT_PERCENT : SEGMENT_PERCENT;
     for (size_t i = 0; i + 1 < g->count; i++) {
         struct segment *at = &g->at[i];
         if (at->gone || at->live_bytes == 0) continue;
         bytes += at->bytes;
         if (at->kept || at->tried == s->flushes) continue;
-        if (at->live_bytes * 100 >= at->bytes * SEGMENT_PERCENT) continue;
+        if (at->live_bytes * 100 >= at->bytes * percent) continue;
         /* live/bytes < best's, without division. */
         if (best == NULL || (double)at->live_bytes * (double)best->bytes <
                                 (double)best->live_bytes * (double)at->bytes)
             best = at;
     }
     bool full = g->live_bytes * STORE_SHARE >= bytes;
-    if (full || bytes < SEGMENTS_MIN * s->segment_bytes) return (struct run){0};
+    bool enough = full || bytes < SEGMENTS_MIN * s->segment_bytes;
+    if (enough && !upkeep_space_short(s)) return (struct run){0};
     return (struct run){best, best};
 }
 
@@ -280,29 +283,50 @@ static struct run small_ones(const struct store *s)
 static struct run marked(const struct store *s)
 {
     const struct segments *g = &s->segments;
-    struct segment *outdated = NULL;
+    struct segment *best = NULL;
     uint64_t emptied_bytes = 0;
     for (size_t i = 0; i + 1 < g->count; i++) {
         struct segment *at = &g->at[i];
-        if (at->outdated && at->live_bytes == 0) emptied_bytes += at->bytes;
+        bool erased = rewrite_erases(s, at);
+        if (!erased && !at->outdated) continue;
+        if (at->live_bytes == 0 && !at->gone) emptied_bytes += at->moved_bytes;
         if (at->live_bytes == 0 || at->kept || at->tried == s->flushes) continue;
-        if (at->erase_round != 0) return (struct run){at, at};
-        if (at->outdated && outdated == NULL) outdated = at;
+        if (best == NULL || (erased && !rewrite_erases(s, best))) best = at;
     }
-    if (emptied_bytes >= CONVERTED_MAX * s->segment_bytes) return (struct run){0};
-    return (struct run){outdated, outdated};
+    if (emptied_bytes >= MARKED_MAX * s->segment_bytes) return (struct run){0};
+    return (struct run){best, best};
+}
+
+static bool fits(const struct store *s, struct run run, enum upkeep_gain gain)
+{
+    uint64_t bytes = 0;
+    if (run.first == NULL) return false;
+    for (const struct segment *g = run.first; g <= run.last; g++)
+        bytes += g->live_bytes;
+    return upkeep_space_fits(s, bytes, gain);
+}
+
+/* When space is short, the rewrites that free some come first. */
+static struct run choose(const struct store *s)
+{
+    struct run dead = deadest(s), must = marked(s);
+    bool frees = fits(s, dead, UPKEEP_FREES);
+    if (frees && upkeep_space_short(s)) return dead;
+    if (fits(s, must, UPKEEP_REPLACES)) return must;
+    if (frees) return dead;
+    struct run small = small_ones(s);
+    return fits(s, small, UPKEEP_REPLACES) ? small : (struct run){0};
 }
 
 void cleaner_kick(struct store *s)
 {
     if (s->cleaner != NULL) return;
-    struct run run = marked(s);
-    if (run.first == NULL) run = deadest(s);
-    if (run.first == NULL) run = small_ones(s);
+    struct run run = choose(s);
     if (run.first == NULL) return;
     for (struct segment *g = run.first; g <= run.last; g++) {
         g->tried = s->flushes;
         g->emptying = true;
+        g->moved_bytes = g->live_bytes;
     }
     struct cleaner *c = check_alloc(sizeof *c);
     c->job = (struct env_job){.run = job_run, .done = job_done};

@@ -4,7 +4,8 @@
 
 #include "store/store_types.h"
 
-/* After a state flush: starts when there is something to gain and nothing is under way. */
+/* After a state flush: starts when there is something to gain, the disk has space for it
+ * (upkeep_space.h), and nothing is under way. */
 void cleaner_kick(struct store *s);
 /* Goes on after waiting for the writer. */
 void cleaner_continue(struct store *s);

@@ -5,8 +5,9 @@
  * 3 The cleaner moves the live messages out of the marked segments. A flush deletes their files.
  * 4 A worker compacts the noted keys, so that no table keeps an older version of their rows.
  *
- * Messages that are erased meanwhile gather for the next round. The noted keys contain subjects and
- * are therefore not stored: after a restart the round compacts all leaves and subjects.
+ * Messages that are erased meanwhile gather for the next round, which begins no sooner than
+ * rewrite_gather allows. The noted keys contain subjects and are therefore not stored: after a
+ * restart the round compacts all leaves and subjects.
  *
  * A segment that the cleaner has half emptied holds second copies of messages, which step 1 cannot
  * find. The row therefore lists such segments too, and the next start finishes them.
@@ -41,6 +42,8 @@ struct rewrite {
     uint64_t erasures, erasures_flushing, erasures_durable;
     struct round next, running;
     uint64_t next_number; /* The mark of the segments of `next`. Older marks belong to `running`. */
+    uint64_t gather_ns;
+    struct mono next_due; /* The earliest start of the next round. */
     bool row_allowed, row_dirty;
     bool row_has_segments;
     bool converted;
@@ -99,6 +102,22 @@ void rewrite_allow(struct store *s)
     s->rewrite->row_allowed = true;
 }
 
+void rewrite_gather(struct store *s, uint64_t ns)
+{
+    s->rewrite->gather_ns = ns;
+}
+
+static bool next_is_due(const struct rewrite *r)
+{
+    return round_has_work(&r->next) && !round_has_work(&r->running) &&
+           env_mono(r->store->env).ns >= r->next_due.ns;
+}
+
+bool rewrite_erases(const struct store *s, const struct segment *g)
+{
+    return g->erase_round != 0 && g->erase_round < s->rewrite->next_number;
+}
+
 static void note_subject(struct rewrite *r, struct key_stream id, struct text subject)
 {
     struct writer key;
@@ -125,7 +144,6 @@ void rewrite_erase(struct store_stream *ss, stream_seq seq)
     struct segment *g = segments_find(&ss->store->segments, block_map_entry(&at)->number);
     if (g->erase_round == 0) g->erase_round = r->next_number;
     r->erasures++;
-    r->row_dirty = true;
 }
 
 uint64_t rewrite_erasures(const struct store *s)
@@ -138,10 +156,15 @@ static bool round_has_files(const struct rewrite *r)
 {
     const struct segments *all = &r->store->segments;
     for (const struct segment *g = all->at; g < all->at + all->count; g++) {
-        bool of_round = g->erase_round != 0 && g->erase_round < r->next_number;
-        if (of_round && !g->gone && !g->kept) return true;
+        if (rewrite_erases(r->store, g) && !g->gone && !g->kept) return true;
     }
     return false;
+}
+
+/* A compaction deletes its input only when it has written all of its output. */
+static bool may_compact(const struct store *s)
+{
+    return upkeep_space_fits(s, s->state_bytes, UPKEEP_REPLACES);
 }
 
 static void compact_run(struct env_job *job)
@@ -171,7 +194,9 @@ void rewrite_flush_begins(struct store *s, struct kv_batch *batch)
 {
     struct rewrite *r = s->rewrite;
     struct writer w;
-    if (round_has_work(&r->next) && !round_has_work(&r->running)) {
+    bool changed = r->row_dirty || r->erasures != r->erasures_durable;
+    if (next_is_due(r)) {
+        r->next_due.ns = env_mono(s->env).ns + r->gather_ns;
         r->running = r->next;
         r->next = (struct round){0};
         r->next_number++;
@@ -181,12 +206,12 @@ void rewrite_flush_begins(struct store *s, struct kv_batch *batch)
     writer_init(&w, KIB(1));
     writer_u8(&w, VALUES_FORMAT);
     writer_u64(&w, r->erasures);
-    writer_u8(&w, round_has_work(&r->running));
+    writer_u8(&w, round_has_work(&r->running) || round_has_work(&r->next));
     size_t head_bytes = w.bytes;
     for (const struct segment *g = s->segments.at; g < s->segments.at + s->segments.count; g++) {
         if (is_listed(g)) writer_u64(&w, g->first);
     }
-    if (r->row_dirty || r->row_has_segments || w.bytes > head_bytes)
+    if (changed || r->row_has_segments || w.bytes > head_bytes)
         s->kv->ops->batch_put(batch, KV_STATE, ROW_KEY, writer_all(&w));
     r->row_dirty = false;
     r->row_has_segments = w.bytes > head_bytes;
@@ -197,7 +222,7 @@ void rewrite_flush_done(struct store *s)
 {
     struct rewrite *r = s->rewrite;
     r->erasures_durable = r->erasures_flushing;
-    if (round_has_work(&r->running) && !r->busy && !round_has_files(r))
+    if (round_has_work(&r->running) && !r->busy && !round_has_files(r) && may_compact(s))
         submit(r, compact_run, compact_done);
 }
 
@@ -250,15 +275,14 @@ bool rewrite_convert(struct store *s)
     for (const struct segment *g = s->segments.at; g < s->segments.at + s->segments.count; g++) {
         if (g->outdated && !g->gone) return false;
     }
-    submit(r, search_run, search_done);
+    if (may_compact(s)) submit(r, search_run, search_done);
     return false;
 }
 
 bool rewrite_needs_flush(const struct store *s)
 {
     const struct rewrite *r = s->rewrite;
-    if (r->row_dirty || (!r->busy && (round_has_work(&r->running) || round_has_work(&r->next))))
-        return true;
+    if (r->row_dirty || (!r->busy && (round_has_work(&r->running) || next_is_due(r)))) return true;
     for (const struct segment *g = s->segments.at; g < s->segments.at + s->segments.count; g++) {
         if (g->outdated && !g->gone && !g->kept) return true;
     }

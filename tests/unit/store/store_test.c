@@ -567,7 +567,7 @@ static void damage_is_told_and_never_taken_for_absence(void **state)
     step_env_free(env);
 }
 
-static void a_flush_is_due_when_idle_and_dirty(void **state)
+static void a_flush_is_due_after_flush_bytes(void **state)
 {
     (void)state;
     struct env *env = step_env_new(1);
@@ -580,12 +580,9 @@ static void a_flush_is_due_when_idle_and_dirty(void **state)
     struct store_stream *ss = store_stream_new(f.store, 1, 1, 1, 0);
     append(&f, ss, "a", 200);
     assert_false(store_flush_due(f.store));
-    step_env_advance(env, 11 * NS_PER_S);
-    assert_true(store_flush_due(f.store));
     assert_int_equal(store_flush(f.store, (struct store_at){f.index, 1}, NULL, NULL, NULL), 0);
     assert_int_equal(store_flush(f.store, (struct store_at){f.index, 1}, NULL, NULL, NULL), E_BUSY);
     step_env_run_all(env);
-    step_env_advance(env, 11 * NS_PER_S);
     assert_false(store_flush_due(f.store));
     append(&f, ss, "a", 100000);
     assert_true(store_flush_due(f.store));
@@ -658,7 +655,7 @@ int main(void)
         ON_ROCKS(many_subjects_under_a_small_budget),
         ON_ROCKS(subjects_stay_while_they_are_listed),
         cmocka_unit_test(damage_is_told_and_never_taken_for_absence),
-        cmocka_unit_test(a_flush_is_due_when_idle_and_dirty),
+        cmocka_unit_test(a_flush_is_due_after_flush_bytes),
         cmocka_unit_test(state_is_not_written_when_its_blocks_could_not_be),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
