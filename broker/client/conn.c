@@ -385,6 +385,8 @@ void conn_closed(struct sock *s, int rc, bool reset)
         c->listener->o.client(c->listener->o.ctx, c, false);
     }
     (void)conn_subs_shed(c);
+    const struct listener_watcher *watcher = c->listener->watcher;
+    if (watcher != NULL) watcher->left(watcher, c);
     list_remove(&c->in_listener);
     (void)map_take_u64(&c->listener->by_cid, c->cid);
     if (c->connected) conn_login_count(c, false);
@@ -459,7 +461,7 @@ static void conn_timer_due(struct wheel_entry *e)
 
 /* ---- birth ---- */
 
-static struct text sub_sid(const void *value)
+struct text conn_sub_sid(const void *value)
 {
     return ((const struct conn_sub *)value)->sid;
 }
@@ -500,7 +502,7 @@ static struct conn *conn_new(struct listener *l, struct sock *s, const struct co
     map_put_u64(&l->by_cid, c->cid, c);
     l->conn_count++;
     l->stats.total_conns++;
-    map_init(&c->by_sid, env_random(l->o.env), sub_sid);
+    map_init(&c->by_sid, env_random(l->o.env), conn_sub_sid);
     CONN_LOG(DBG, c, "Client connection created");
     return c;
 }

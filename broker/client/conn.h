@@ -205,6 +205,7 @@ void conn_login_again(struct conn *c);
 /* ---- info.c ---- */
 void info_write(const struct conn *c, struct writer *w); /* Appends the INFO line. */
 /* ---- conn_subs.c ---- */
+struct text conn_sub_sid(const void *value); /* The key of conn.by_sid. */
 void conn_subs_add(struct conn *c, const struct parser_op *op);
 void conn_subs_max(struct conn *c, const struct parser_op *op);
 void conn_subs_clear(struct conn *c);

@@ -17,7 +17,7 @@ void conn_sender_count(struct conn *c, const struct message *m, bool admitted)
 
 void conn_sender_pause(struct sender *s, bool paused)
 {
-    struct conn *c = s->conn;
+    struct conn *c = s->owner;
     if (!paused) {
         conn_resume(c, CONN_PAUSE_SENDER);
     } else if (c->state < CONN_ENDING) {
@@ -27,16 +27,17 @@ void conn_sender_pause(struct sender *s, bool paused)
 
 void conn_sender_stall(struct sender *s, node_id peer)
 {
+    struct conn *c = s->owner;
     if (peer != 0) {
-        conn_wait_for(s->conn, peer);
+        conn_wait_for(c, peer);
     } else {
-        s->conn->stalled = true;
+        c->stalled = true;
     }
 }
 
 void conn_sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded)
 {
-    shares_logged(s->conn, bytes, window, crowded);
+    shares_logged(s->owner, bytes, window, crowded);
 }
 
 static void on_arrived(struct sender *s, const struct message *m, const char *refusal)

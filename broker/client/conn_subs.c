@@ -187,6 +187,7 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     size_t room = m->subject.bytes + s->sid.bytes + m->reply.bytes + conn_payload_room(c, m);
     uint8_t *to = outq_room(&c->out, room);
     conn_put_payload(c, put_line(to, s, m), m);
+    if (c->listener->watcher != NULL) c->listener->watcher->sent(c->listener->watcher, c, m);
     sub->sid_msgs++;
     if (sub->max_msgs != 0 && sub->sid_msgs >= sub->max_msgs) sub_drop(c, s);
     conn_dirty(c);
@@ -244,7 +245,10 @@ static bool too_deep(struct conn *c, struct text subject)
 static uint64_t subs_limit(const struct conn *c)
 {
     uint32_t most = c->listener->o.broker->max_subscriptions;
-    return conn_limit(most == 0 ? UINT64_MAX : most, c->identity.max_subs, c->account->max_subs);
+    uint64_t limit = most == 0 ? UINT64_MAX : most;
+    const struct router_leaf *links = c->account->leaf;
+    if (links != NULL && links->limits_subs && links->subs_max < limit) limit = links->subs_max;
+    return conn_limit(limit, c->identity.max_subs, c->account->max_subs);
 }
 
 void conn_subs_add(struct conn *c, const struct parser_op *op)

@@ -50,6 +50,14 @@ struct closed_conn {
     char address[64], name[64], lang[16], version[24], user[64], account[64];
 };
 
+/* What a front needs to know of its clients. */
+struct listener_watcher {
+    /* Reports a message that was queued for a subscription, inside the delivery. */
+    void (*sent)(const struct listener_watcher *w, struct conn *c, const struct message *m);
+    /* Reports that a connection's socket has closed. */
+    void (*left)(const struct listener_watcher *w, struct conn *c);
+};
+
 struct listener {
     struct listener_options o;
     struct auth *auth;
@@ -59,6 +67,8 @@ struct listener {
     int port, ws_port; /* ws_port 0: off */
     struct list conns; /* conn.in_listener, oldest first */
     struct map by_cid;
+    struct map channels;                    /* Clients of fronts, by cid (conn_channel.h). */
+    const struct listener_watcher *watcher; /* NULL: none. */
     uint64_t conn_count, cid_last;
     uint64_t link_count; /* The leaf links among conn_count. */
     size_t greet_count; /* that may become one: see ws.c */

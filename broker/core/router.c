@@ -331,6 +331,7 @@ static bool router_group(struct router *r,
 {
     const struct match_group *g = &m->groups[index];
     bool engine = in != NULL && text_equal(g->queue, ROUTER_ENGINE);
+    if (router_is_held(msg, g->queue)) return false;
     if (in != NULL && !(engine ? in->shared : router_inbound_serves(in, g->queue))) return false;
     bool local = in != NULL && in->local && !engine;
     bool here = (local || router_draws_local(r, m, g, msg)) && router_member(r, m, g, msg, false);

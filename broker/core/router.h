@@ -39,6 +39,8 @@ struct message {
     bool answer;           /* JetStream's or the system's: nobody is asked by it */
     bool placed;           /* A push consumer has chosen this node: queue groups use a member here. */
     struct text deliver;   /* JetStream: route by this subject, show `subject`; empty: same */
+    uint64_t holder;       /* If not 0, the queue group `group` uses a member behind this front. */
+    struct text group;
 };
 /* Returns the subject by which the message is routed. */
 static inline struct text message_route(const struct message *m)
@@ -136,6 +138,15 @@ static inline bool router_heard(struct router *r, struct account *a, struct text
  * A wildcard only looks on, and must not use up deliveries. Source: nats-server, sublist.go. */
 size_t router_bound(struct router *r, struct account *a, struct text subject, struct text queue,
                     struct router_node *out, size_t max);
+/* One of the subscribers that router_bound counts for a node. */
+struct router_member {
+    node_id node;
+    uint64_t index;  /* Below the node's number of members. */
+    uint64_t holder; /* Result: the front that it is behind (leaf_path.holder), or 0. */
+    uint64_t alike;  /* Result: the members from this one on that are in the same place; 0: none. */
+};
+void router_find_member(struct router *r, struct account *a, struct text subject, struct text queue,
+                        struct router_member *member);
 /* Either question, as a subscription that passes messages on asks it again. The answer is added to `out`. */
 struct router_ask {
     bool any_queue;    /* Plain subscriptions and all groups count. If false, only `queue` does. */
@@ -143,6 +154,7 @@ struct router_ask {
     struct text queue; /* Empty: plain subscriptions. */
     struct router_node *out;
     size_t count, max;
+    struct router_member *member; /* The one that router_find_member looks for; NULL: none. */
 };
 void router_ask(struct router *r, struct account *a, struct text subject, struct router_ask *ask);
 /* One of this connection's plain subscriptions that match; NULL: it has none. However many others it has, they cost
@@ -200,12 +212,21 @@ struct router_leaf {
     void (*ask)(struct router_leaf *l, struct text subject, struct router_ask *ask);
     /* Reports a subscription of this node that came (1) or went (-1). */
     void (*subscribed)(struct router_leaf *l, const struct sub *s, int change);
+    bool limits_subs;  /* This node is a front, and its hub limits the subscriptions of each client. */
+    uint64_t subs_max;
 };
 /* Sets account.leaf, and returns the account's subscriptions. */
 struct subject_trie *router_attach_leaf(struct router *r, struct account *a, struct router_leaf *l);
 /* As router_publish, within the limits of `in`. NULL: no limits. */
 size_t router_publish_inbound(struct router *r, const struct message *m, const struct router_inbound *in);
 void router_ask_add(struct router_ask *ask, node_id node, size_t members);
+/* The same for members behind a front. */
+void router_ask_add_held(struct router_ask *ask, node_id node, size_t members, uint64_t holder);
+/* Returns true if the message's holder alone may serve the queue group. */
+static inline bool router_is_held(const struct message *m, struct text queue)
+{
+    return m->holder != 0 && text_equal(queue, m->group);
+}
 
 struct router_stats {
     uint64_t subs, cached, inserts, removes, matches, cache_hits, max_fanout;

@@ -1,9 +1,27 @@
 /* router_ask.c - finds the subscribers of a subject without sending them a message. */
 #include "broker/core/router_impl.h"
 
+static void look_for_member(struct router_member *member, size_t members, uint64_t holder)
+{
+    if (member->alike != 0) return;
+    if (member->index >= members) {
+        member->index -= members;
+        return;
+    }
+    member->holder = holder;
+    member->alike = members - member->index;
+}
+
 void router_ask_add(struct router_ask *ask, node_id node, size_t members)
 {
+    router_ask_add_held(ask, node, members, 0);
+}
+
+void router_ask_add_held(struct router_ask *ask, node_id node, size_t members, uint64_t holder)
+{
     if (members == 0) return;
+    if (ask->member != NULL && ask->member->node == node)
+        look_for_member(ask->member, members, holder);
     size_t i = 0;
     while (i < ask->count && ask->out[i].node != node)
         i++;
@@ -87,6 +105,16 @@ size_t router_bound(struct router *r,
     struct router_ask ask = {.exact = true, .queue = queue, .out = out, .max = max};
     router_ask(r, a, subject, &ask);
     return ask.count;
+}
+
+void router_find_member(struct router *r,
+                        struct account *a,
+                        struct text subject,
+                        struct text queue,
+                        struct router_member *member)
+{
+    struct router_ask ask = {.exact = true, .queue = queue, .member = member};
+    router_ask(r, a, subject, &ask);
 }
 
 struct sub *

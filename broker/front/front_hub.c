@@ -12,7 +12,7 @@
 #include "broker/front/front_wire.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/pull.h"
-#include "broker/js/consumer/recall.h"
+#include "broker/js/consumer/recall_guess.h"
 
 /* These count beats rather than time, so that a stall of this node is not blamed on a front. */
 #define SILENT_BEATS 50     /* A front that sends nothing for so long is disconnected. */
@@ -170,7 +170,7 @@ static void recall_more(struct hub_link *h)
     h->recalls = leaf_route_has_twin(h->link);
     if (!h->recalls) return;
     h->epoch->recalled_until = span.until;
-    recall_lost(e, h->epoch, span, front_listens, h);
+    recall_guess(e, h->epoch, span, front_listens, h);
 }
 
 /* The front routes by this node's interest, so it may begin only when it has heard all of it. */
@@ -210,7 +210,7 @@ static void session_applied(struct proposal *p, const void *result)
         map_put_u64(&h->hub->by_session, h->epoch->session, h);
         front_request_epoch_begin(h->epoch, e->o.state);
         struct recall_span span = {h->epoch->lost_after, h->epoch->recalled_until, false};
-        recall_lost(e, h->epoch, span, front_listens, h);
+        recall_guess(e, h->epoch, span, front_listens, h);
         h->recalls = true;
         open_if_announced(h);
     }

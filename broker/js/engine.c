@@ -30,7 +30,7 @@
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
 #include "broker/js/consumer/push.h"
-#include "broker/js/consumer/recall.h"
+#include "broker/js/consumer/recall_guess.h"
 #include "broker/js/consumer/redeliver.h"
 #include "broker/js/consumer/unreadable.h"
 #include "broker/js/consumer/watchdog.h"
@@ -313,7 +313,7 @@ static void on_consumer_deleted(void *ctx, struct consumer *c)
 static void on_delivered(void *ctx, struct consumer *c, const struct state_delivery *d)
 {
     (void)ctx;
-    recall_note(c->engine, d);
+    recall_guess_note(c->engine, d);
     deliver_applied(c->engine, d);
 }
 static void on_acked(void *ctx, struct consumer *c, enum ack_kind kind, stream_seq seq)
@@ -555,6 +555,7 @@ void engine_free(struct engine *e)
     map_free(&e->peer_consumers);
     reply_rescue_free(e);
     free(e->recall_ring);
+    map_free(&e->holders);
     if (e->archive_worker != NULL) e->o.env->ops->worker_free(e->archive_worker);
     snapshot_send_free(e);
     restore_free(e);

@@ -85,6 +85,7 @@ static void take_pull(struct engine *e, node_id from, struct reader *r)
     p.min_ack_pending = reader_i64(r);
     p.priority = reader_u8(r);
     p.pin = reader_text16(r);
+    if (reader_left(r) != 0) p.holder = reader_u64(r);
     struct js_consumer *jc = consumer_of(e, p.consumer);
     if (!r->bad && e->leads && p.batch > 0 && jc != NULL) pull_queue_add(jc, from, &p);
 }

@@ -193,7 +193,9 @@ static void apply(struct leaf_account *la,
 void leaf_announce_sub(struct router_leaf *hooks, const struct sub *s, int change)
 {
     struct leaf_account *la = CONTAINER_OF(hooks, struct leaf_account, hooks);
+    const struct leaf_extension *x = &la->leaf->extension;
     bool shared = s->kind == SUB_INTERNAL || s->kind == SUB_ENGINE;
+    if (s->conn != NULL && x->subscribed != NULL) x->subscribed(x->ctx, s, change);
     /* Each server answers such requests about its own connections and data. */
     if (s->kind == SUB_INTERNAL && text_starts(s->subject, TEXT("$SYS.REQ."))) return;
     apply(la, s->subject, s->queue,

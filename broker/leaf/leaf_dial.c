@@ -1,7 +1,9 @@
 /* leaf_dial.c - the remotes: this node dials each one, and dials again whenever its link ends.
  *
  * A remote normally has one dialer, which tries the addresses in turn. If the extension wants all,
- * and as long as the hub is a Gannet, the remote has one dialer for each address. */
+ * and as long as the hub is a Gannet, the remote has one dialer for each address. An address may
+ * also lead to any of several nodes, as that of a load balancer does. So the hub says how many
+ * nodes it has, and spare dialers try the configured addresses until each node has a link. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,6 +15,9 @@
 #define DISCOVERED_MAX 64              /* Addresses that a hub may add to a remote. */
 #define ALL_RETRY_NS (250 * NS_PER_MS) /* At most, for a remote that wants all. */
 #define TWIN_RETRY_NS (30 * NS_PER_S)  /* For an address that leads to a node with a link. */
+#define TWIN_DOUBLINGS 5               /* Of ALL_RETRY_NS, while a node has no link. */
+#define TWIN_QUICK_TRIES 8             /* Before the first doubling. */
+#define NODES_MAX 16                   /* Nodes of a hub for which a remote adds dialers. */
 #define FIRST_INFO_NS NS_PER_S
 
 /* A connect cannot be cancelled, so it outlives a dialer that is removed. */
@@ -38,12 +43,21 @@ static bool has_address(const struct leaf_remote *r, const struct leaf_address *
     return false;
 }
 
+static bool lacks_a_node(const struct leaf_remote *r)
+{
+    uint64_t links = 0;
+    LIST_FOREACH (const struct leaf_dialer, d, &r->dialers, in_remote)
+        links += d->link != NULL && d->link->was_up && d->link->state != LEAF_DOWN;
+    return links < r->nodes;
+}
+
 /* ---- one dialer ---- */
 
 static void dialer_free(struct leaf_dialer *d)
 {
     struct leaf_link *link = d->link;
     if (d->dial != NULL) d->dial->dialer = NULL;
+    if (d->lookup != NULL) d->remote->leaf->o->net->ops->lookup_cancel(d->lookup);
     if (link != NULL) {
         conn_end(link->conn, PROTO_NONE, CLOSE_SHUTDOWN);
         link->dialer = NULL;
@@ -133,7 +147,9 @@ static void on_connected(void *ctx, int rc, bool refused, struct sock *s)
         dialer_greet(d, s);
         return;
     }
-    if ((d->failures & (d->failures + 1)) == 0) {
+    /* Behind a load balancer, the addresses that the nodes advertise may never work. */
+    bool needless = d->remote->all && d->remote->nodes != 0 && !lacks_a_node(d->remote);
+    if ((d->failures & (d->failures + 1)) == 0 && !needless && !d->spare) {
         LOG_CODE(WRN, LOG_LEAF_LINK,
                  "Cannot connect as leafnode to %s:%d (attempt %llu): %s; trying again",
                  d->address.host, d->address.port, (unsigned long long)d->failures + 1,
@@ -144,6 +160,27 @@ static void on_connected(void *ctx, int rc, bool refused, struct sock *s)
     dialer_wait(d);
 }
 
+static void dialer_connect(struct leaf_dialer *d, const char *host)
+{
+    const struct broker_options *o = d->remote->leaf->o;
+    uint64_t timeout_ns = d->remote->o->dial_timeout_ns;
+    if (timeout_ns == 0) timeout_ns = o->leaf.dial_timeout_ns;
+    d->dial = check_alloc(sizeof *d->dial);
+    d->dial->dialer = d;
+    o->net->ops->dial(o->net, host, d->address.port, timeout_ns, on_connected, d->dial);
+}
+
+/* A dial would always take the first address of a name that has several. */
+static void on_looked_up(void *ctx, const struct net_addresses *found)
+{
+    struct leaf_dialer *d = ctx;
+    const struct leaf *l = d->remote->leaf;
+    d->lookup = NULL;
+    if (!l->dialling) return;
+    dialer_connect(d, found->count < 2 ? d->address.host
+                                       : found->texts[env_random(l->env) % found->count]);
+}
+
 static void dialer_due(struct wheel_entry *e)
 {
     struct leaf_dialer *d = CONTAINER_OF(e, struct leaf_dialer, retry);
@@ -151,6 +188,7 @@ static void dialer_due(struct wheel_entry *e)
     struct leaf *l = r->leaf;
     const struct listener *listener = l->parts.listener;
     if (!l->dialling || listener->lame_duck) return;
+    if (d->spare && !lacks_a_node(r)) return; /* wake_dialers starts it again. */
     if (r->all && !has_address(r, &d->address)) {
         dialer_free(d);
         return;
@@ -160,15 +198,14 @@ static void dialer_due(struct wheel_entry *e)
         return;
     }
     if (!r->all) d->address = r->addresses[r->next_address++ % r->address_count];
-    uint64_t timeout_ns = r->o->dial_timeout_ns;
-    if (timeout_ns == 0) timeout_ns = l->o->leaf.dial_timeout_ns;
-    d->dial = check_alloc(sizeof *d->dial);
-    d->dial->dialer = d;
-    l->o->net->ops->dial(l->o->net, d->address.host, d->address.port, timeout_ns, on_connected,
-                         d->dial);
+    if (d->spare) d->address = r->addresses[r->next_address++ % r->o->url_count];
+    const struct net_ops *net = l->o->net->ops;
+    if (d->spare && net->lookup != NULL)
+        d->lookup = net->lookup(l->o->net, d->address.host, on_looked_up, d);
+    if (d->lookup == NULL) dialer_connect(d, d->address.host);
 }
 
-static void dialer_add(struct leaf_remote *r, const struct leaf_address *address)
+static struct leaf_dialer *dialer_add(struct leaf_remote *r, const struct leaf_address *address)
 {
     struct leaf_dialer *d = check_alloc(sizeof *d);
     d->remote = r;
@@ -176,6 +213,25 @@ static void dialer_add(struct leaf_remote *r, const struct leaf_address *address
     d->retry.cb = dialer_due;
     list_push_back(&r->dialers, &d->in_remote);
     wheel_start_in(r->leaf->parts.listener->wheel, &d->retry, 0);
+    return d;
+}
+
+/* Lets the dialers that rest, because every node had a link, look for the one that lacks it now. */
+static void wake_dialers(struct leaf_remote *r)
+{
+    LIST_FOREACH (struct leaf_dialer, d, &r->dialers, in_remote) {
+        if (d->link != NULL || d->dial != NULL || d->lookup != NULL) continue;
+        if (d->twins == 0 && wheel_pending(&d->retry)) continue;
+        d->twins = 0;
+        dialer_wait(d);
+    }
+}
+
+static uint64_t twin_delay_ns(struct leaf_dialer *d)
+{
+    uint64_t doublings = ++d->twins > TWIN_QUICK_TRIES ? d->twins - TWIN_QUICK_TRIES : 0;
+    if (!lacks_a_node(d->remote)) return TWIN_RETRY_NS;
+    return ALL_RETRY_NS << (doublings < TWIN_DOUBLINGS ? doublings : TWIN_DOUBLINGS);
 }
 
 void leaf_dial_ended(struct leaf_link *link, bool was_up)
@@ -185,7 +241,9 @@ void leaf_dial_ended(struct leaf_link *link, bool was_up)
     link->remote = NULL;
     d->link = NULL;
     d->failures = was_up ? 0 : d->failures + 1;
+    if (was_up) d->twins = 0;
     dialer_wait(d);
+    if (was_up && d->remote->all) wake_dialers(d->remote);
 }
 
 /* ---- a remote's addresses ---- */
@@ -195,10 +253,15 @@ static void dial_all(struct leaf_remote *r)
     for (size_t i = 0; i < r->address_count; i++) {
         bool dialled = false;
         LIST_FOREACH (const struct leaf_dialer, d, &r->dialers, in_remote) {
-            dialled |= same_address(&d->address, &r->addresses[i]);
+            dialled |= !d->spare && same_address(&d->address, &r->addresses[i]);
         }
-        if (!dialled) dialer_add(r, &r->addresses[i]);
+        if (!dialled) (void)dialer_add(r, &r->addresses[i]);
     }
+    uint64_t dialers = r->o->url_count;
+    LIST_FOREACH (const struct leaf_dialer, d, &r->dialers, in_remote)
+        dialers += d->spare;
+    for (; dialers < r->nodes; dialers++)
+        dialer_add(r, &r->addresses[0])->spare = true;
 }
 
 static bool address_parse(struct text text, struct leaf_address *out)
@@ -238,17 +301,22 @@ void leaf_dial_informed(struct leaf_link *link, const struct text *urls, size_t 
     struct leaf_remote *r = link->remote;
     if (count != 0) discover(link->dialer, urls, count);
     r->all = link->hello != NULL && wants_all(r);
+    if (!r->all) link->dialer->spare = false;
     LIST_FOREACH_SAFE (struct leaf_dialer, d, &r->dialers, in_remote) {
         if (d == link->dialer) continue;
         if (!r->all) {
             dialer_free(d);
         } else if (!link->was_up && d->link != NULL && d->link->state != LEAF_DOWN &&
                    strcmp(d->link->id, link->id) == 0) {
-            link->dialer->delay_ns = TWIN_RETRY_NS;
+            link->dialer->delay_ns = twin_delay_ns(link->dialer);
             conn_end(link->conn, PROTO_NONE, CLOSE_SHUTDOWN);
         }
     }
-    if (r->all) dial_all(r);
+    if (!r->all) return;
+    uint64_t before = r->nodes;
+    if (link->nodes != 0) r->nodes = link->nodes < NODES_MAX ? link->nodes : NODES_MAX;
+    dial_all(r);
+    if (r->nodes > before) wake_dialers(r);
 }
 
 /* ---- remotes ---- */
@@ -291,7 +359,7 @@ static struct leaf_remote *remote_new(struct leaf *l, const struct leaf_remote_o
     if (!o->no_randomize) r->next_address = env_random(l->env) % o->url_count;
     list_init(&r->dialers);
     r->all = wants_all(r);
-    dialer_add(r, &r->addresses[0]);
+    (void)dialer_add(r, &r->addresses[0]);
     if (r->all) dial_all(r);
     return r;
 }

@@ -19,6 +19,7 @@
 
 struct hello {
     bool passes_js, standby;
+    uint64_t nodes;
 };
 /* The members of INFO and of CONNECT. */
 struct greeting {
@@ -34,7 +35,7 @@ struct greeting {
 
 /* clang-format off */
 static const struct json_in_field hello_rows[] = {
-    JSON_IN(hello, passes_js, BOOL), JSON_IN(hello, standby, BOOL),
+    JSON_IN(hello, passes_js, BOOL), JSON_IN(hello, standby, BOOL), JSON_IN(hello, nodes, U64),
 };
 static const struct json_in_table hello_table = JSON_IN_TABLE(hello, hello_rows);
 static const struct json_in_field greeting_rows[] = {
@@ -89,6 +90,8 @@ static void write_hello(struct leaf_link *link, struct json_out *j)
     json_out_string(j, "version", version == NULL ? "" : version);
     if (link->passes_js) json_out_bool(j, "passes_js", true);
     if (link->standby) json_out_bool(j, "standby", true);
+    if (!link->dialled && link->conn->connected)
+        json_out_u64(j, "nodes", leaf_peers_listening(link->leaf));
     if (x->hello != NULL) x->hello(x->ctx, link, j);
     json_out_object_end(j);
 }
@@ -327,7 +330,10 @@ static void send_connect(struct leaf_link *link, struct text nonce)
     json_out_object(&j, NULL);
     write_server(link, &j);
     json_out_string(&j, "name", link->leaf->o->server_name);
-    json_out_string(&j, "cluster", leaf_cluster_name(link->leaf));
+    /* A hub tells spokes apart by this name, and two fronts may have the same server_name. */
+    bool front = link->standby && link->leaf->o->cluster_name == NULL;
+    json_out_string(&j, "cluster",
+                    front ? link->leaf->o->server_id : leaf_cluster_name(link->leaf));
     json_out_string(&j, "compress_mode", "off");
     if (link->conn->account->jetstream) json_out_bool(&j, "jetstream", true);
     if (o->hub) json_out_bool(&j, "is_hub", true);
@@ -404,7 +410,8 @@ void leaf_handshake_info(struct leaf_link *link, const struct parser_op *op)
             take_last_info(link, &g);
         }
         /* Only a hub that has passed the TLS handshake and the login may name further addresses. */
-        if (link->was_up && link->state != LEAF_DOWN && g.leafnode_urls.count != 0)
+        link->nodes = g.hello.nodes;
+        if (link->was_up && link->state != LEAF_DOWN && g.leafnode_urls.count + link->nodes != 0)
             leaf_dial_informed(link, g.leafnode_urls.at, g.leafnode_urls.count);
         if (leaves && link->state != LEAF_DOWN && x->moved != NULL) x->moved(x->ctx, link);
     }

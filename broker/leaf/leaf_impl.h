@@ -85,7 +85,8 @@ struct leaf_remote {
     struct leaf_address *addresses; /* The configured ones, then those that the hub has named. */
     size_t address_count, next_address;
     struct list dialers;
-    bool all; /* It has one dialer for each address. */
+    bool all;       /* It has one dialer for each address, and spare ones. */
+    uint64_t nodes; /* As the hub has said last: its nodes that take links. */
 };
 
 /* Keeps one link of a remote open. */
@@ -98,6 +99,9 @@ struct leaf_dialer {
     struct leaf_link *link;
     uint64_t failures; /* Since the last link that came up. */
     uint64_t delay_ns; /* A longer wait before the next dial; 0: the usual one. */
+    uint64_t twins;    /* Dials in a row that led to a node with a link. */
+    bool spare;        /* It dials the configured addresses in turn, while a node has no link. */
+    struct net_lookup *lookup; /* The search for the addresses of its host; NULL: none. */
 };
 
 /* ---- leaf_node.c ---- */
@@ -138,6 +142,7 @@ enum parser_result leaf_upgrade_parse(struct leaf_link *link, struct text in, st
 
 /* ---- leaf_paths.c ---- */
 struct leaf_path *leaf_path_find(const struct leaf_account *la, node_id node, uint64_t id);
+uint64_t leaf_path_holder(const struct account *a, uint64_t site);
 /* Adds a copy of the description's node, id, hashes, flags and link. */
 struct leaf_path *leaf_path_add(struct leaf_account *la, const struct leaf_path *description);
 /* Takes the path out of routing. Safe inside a delivery. */
@@ -202,6 +207,8 @@ struct text leaf_rules_ack_remove_site(struct text subject, const char *site, ch
 void leaf_peers_tell_path(const struct leaf_path *p, bool up);
 void leaf_peers_tell_sub(const struct leaf_path *p, const struct leaf_sub *s);
 void leaf_peers_tell_urls(struct leaf *l);
+/* Returns the number of this cluster's nodes that have a port for leaf nodes. */
+uint64_t leaf_peers_listening(const struct leaf *l);
 /* Adds the cluster's addresses for leaf nodes to an INFO, if there are any. */
 void leaf_peers_write_urls(const struct leaf *l, struct json_out *j);
 /* Relays a message to the peer of targets[first], for the targets on that peer that fit one frame,

@@ -118,6 +118,7 @@ static bool replaces(const struct leaf_link *newer, const struct leaf_link *olde
 {
     if (newer->dialled || older->dialled)
         return newer->remote != NULL && newer->remote == older->remote;
+    if (newer->standby && strcmp(newer->id, older->id) != 0) return false; /* Another front. */
     return newer->name[0] != '\0' && strcmp(newer->name, older->name) == 0 &&
            strcmp(newer->cluster, older->cluster) == 0 &&
            strcmp(newer->account, older->account) == 0;
@@ -144,16 +145,26 @@ void leaf_link_trim(struct leaf_account *la)
     }
 }
 
+static uint64_t link_site(const struct leaf_link *link)
+{
+    /* A hub announces its whole cluster, but a spoke that this node has dialled only itself. */
+    const char *side = link->dialled && !link->to_hub ? link->id : link->cluster;
+    return map_hash(map_hash(0, text_of(side)), text_of(link->account));
+}
+
+uint64_t leaf_link_holder(const struct leaf_link *link)
+{
+    return link->holds ? leaf_path_holder(link->conn->account, link_site(link)) : 0;
+}
+
 static void link_open_path(struct leaf_link *link, struct leaf_account *la)
 {
-    uint64_t cluster = map_hash(0, text_of(link->cluster));
-    /* A hub announces its whole cluster, but a spoke that this node has dialled only itself. */
-    uint64_t side = link->dialled && !link->to_hub ? map_hash(0, text_of(link->id)) : cluster;
     const struct leaf_path description = {.link = link,
                                           .node = link->leaf->parts.self,
                                           .id = link->conn->cid,
-                                          .cluster = cluster,
-                                          .site = map_hash(side, text_of(link->account)),
+                                          .cluster = map_hash(0, text_of(link->cluster)),
+                                          .site = link_site(link),
+                                          .holds = link->holds,
                                           .to_hub = link->to_hub,
                                           .passes_js = link->passes_js,
                                           .accepted = !link->dialled};
@@ -232,8 +243,8 @@ static void op_interest(struct leaf_link *link, const struct parser_op *op)
     if (subject.bytes > LIMIT_SUBJECT_BYTES || op->queue.bytes > LIMIT_SUBJECT_BYTES) return;
     leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
     const struct conn *c = link->conn;
-    if (!c->dialled &&
-        p->by_key.count > conn_limit(UINT64_MAX, c->identity.max_subs, c->account->max_subs))
+    uint64_t each = (p->by_key.count + link->clients) / (link->clients + 1); /* Rounded up. */
+    if (!c->dialled && each > conn_limit(UINT64_MAX, c->identity.max_subs, c->account->max_subs))
         leaf_link_end(link, CLOSE_LINK_REFUSED, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
 }
 

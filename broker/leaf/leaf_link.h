@@ -26,6 +26,8 @@ struct leaf_path {
     uint64_t id;            /* The connection's id on that node. */
     uint64_t cluster;       /* A hash of the other side's cluster name. */
     uint64_t site;          /* A hash that is equal for links with the same interest behind them. */
+    uint64_t holder;        /* The number by which deliveries name a front; 0: they do not. */
+    bool holds;             /* As in struct leaf_link. */
     bool to_hub;            /* The other side is the hub. */
     bool passes_js;         /* $JS.API, $KV and acks cross unchanged. */
     bool accepted;          /* The other side dialled. */
@@ -57,13 +59,16 @@ struct leaf_link {
     void *extension;            /* Not NULL while the extension has taken the link on. */
     const struct leaf_link_hooks *hooks; /* Set with `extension`. */
     bool dialled, to_hub, passes_js, isolated;
-    bool standby;    /* The dialler waits for leaf_link_activate. */
-    bool no_inboxes; /* It hears of no plain subscription under LEAF_INBOX. Set it in standby. */
+    bool standby;     /* The dialler waits for leaf_link_activate. */
+    bool no_inboxes;  /* It hears of no plain subscription under LEAF_INBOX. Set it in standby. */
+    bool holds;       /* Deliveries name the other side as their holder. Set it in standby. */
+    uint64_t clients; /* Clients of a front. Each may have as many subscriptions as the login. */
 
     /* The other side, as its INFO or CONNECT describes it. Texts are "" if it left them out. */
     char *id, *name, *cluster, *domain, *account;
     char *hello; /* Its "gannet" object as JSON; NULL: it is no Gannet. */
     bool lame_duck, jetstream;
+    uint64_t nodes;              /* Nodes of its cluster that take links; 0: not known. */
     uint64_t payload_bytes_max;  /* 0: not known. */
     struct permissions *granted; /* A dialled link's permissions at the listener; NULL: all. */
     struct permissions *deny;    /* Publish: not sent. Subscribe: not received. NULL: none. */
@@ -111,6 +116,8 @@ struct leaf_extension {
     /* Sees a message that went to no hub, in an account that has a remote. `alone`: no subscriber
      * got it. True: the extension has taken it, which counts as a delivery. */
     bool (*unsent)(void *ctx, const struct message *m, bool alone);
+    /* Reports a client's subscription that came (1) or went (-1), before the links hear of it. */
+    void (*subscribed)(void *ctx, const struct sub *s, int change);
     void *ctx;
 };
 
@@ -122,6 +129,8 @@ void leaf_announce_inboxes(struct leaf_link *link);
 /* Ends the link. `why` is logged and sent as -ERR. A dialled link is dialled again. */
 void leaf_link_end(struct leaf_link *link, enum close_reason reason, const char *why);
 
+/* Returns the `holder` that the link's path has, or will have. */
+uint64_t leaf_link_holder(const struct leaf_link *link);
 /* Returns whether a peer still claims a link to the other side of this active link. */
 bool leaf_route_has_twin(const struct leaf_link *link);
 /* Returns whether the other side of an active link has a plain subscription, or a member of

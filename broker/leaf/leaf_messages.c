@@ -132,7 +132,11 @@ void leaf_send_extension(struct leaf_link *link, struct text words, struct text 
 static void on_arrived(struct sender *s, const struct message *m, const char *refusal)
 {
     struct leaf_link *link = s->conn->link;
-    conn_sender_count(s->conn, m, refusal == NULL);
+    conn_sender_count(s->owner, m, refusal == NULL);
+    if (s->owner != s->conn) { /* A client of a front also counts for the link. */
+        s->conn->in_msgs++;
+        s->conn->in_bytes += m->header.bytes + m->body.bytes;
+    }
     link->leaf->stats.in_msgs++;
     link->leaf->stats.in_bytes += m->header.bytes + m->body.bytes;
     if (refusal != NULL) drop(link, message_route(m), refusal);

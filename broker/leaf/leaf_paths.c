@@ -54,11 +54,17 @@ static void choose_front_path(struct leaf_account *la, uint64_t site)
     }
 }
 
+uint64_t leaf_path_holder(const struct account *a, uint64_t site)
+{
+    return map_hash(site, text_of(a->name)) | 1;
+}
+
 struct leaf_path *leaf_path_add(struct leaf_account *la, const struct leaf_path *description)
 {
     struct leaf_path *p = check_alloc(sizeof *p);
     *p = *description;
     p->account = la;
+    p->holder = p->holds ? leaf_path_holder(la->account, p->site) : 0;
     map_init(&p->by_key, env_random(la->leaf->env), sub_key);
     list_init(&p->subs);
     list_push_back(&la->paths, &p->in_account);

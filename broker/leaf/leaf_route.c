@@ -78,6 +78,8 @@ draw(const struct choice *c, const struct matches *m, const struct match_group *
         const struct leaf_sub *s =
             CONTAINER_OF(m->members[g->member_first + i], struct leaf_sub, sub);
         struct leaf_path *p = s->sub.owner;
+        if (router_is_held(c->m, g->queue) && (p->holder != c->m->holder || p->link == NULL))
+            continue;
         if ((here && p->link == NULL) || !may_take(c, p, g->queue)) continue;
         total += s->members;
         if (drawn == NULL || env_random(c->account->leaf->env) % total < s->members) drawn = p;
@@ -240,8 +242,8 @@ static void ask_subs(struct router_ask *ask, struct sub *const *subs, size_t cou
 {
     for (size_t i = 0; i < count; i++) {
         const struct leaf_path *p = subs[i]->owner;
-        if (!p->gone)
-            router_ask_add(ask, p->node, CONTAINER_OF(subs[i], struct leaf_sub, sub)->members);
+        uint32_t members = CONTAINER_OF(subs[i], struct leaf_sub, sub)->members;
+        if (!p->gone) router_ask_add_held(ask, p->node, members, p->holder);
     }
 }
 

@@ -40,7 +40,9 @@ struct front_epoch {
     uint64_t refs;
     struct state *state;
     uint64_t session, number;
-    uint64_t floor; /* As in struct command_tag. */
+    uint64_t holder; /* The front's process (recall.h); 0 for a front of release 0.3.0. */
+    bool exact;      /* Its deliveries name the holder, so none is recalled by guessing. */
+    uint64_t floor;  /* As in struct command_tag. */
     struct list ties;
     /* The results of earlier epochs, and an index of them by request. */
     struct slice results;
@@ -57,6 +59,7 @@ struct front_epoch {
 struct front_request {
     struct front_epoch *epoch;
     uint64_t number;
+    uint64_t channel; /* The client at the front, the same in all epochs; 0: not known. */
     uint32_t refs;
     bool again;      /* Another epoch may have carried it out. */
     bool continued;  /* Another epoch has reported `progress`. */

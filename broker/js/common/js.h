@@ -321,8 +321,9 @@ struct engine {
     struct map pulls;    /* The pull requests of this node's clients, by id. */
     struct map waitings; /* On the leader: the waiting pull requests, by node and id. */
     uint64_t last_pull_id, last_waiting_serial;
-    struct recall_note *recall_ring; /* NULL until a cluster with fronts delivers (recall.h). */
+    struct recall_note *recall_ring; /* NULL until a cluster with fronts delivers (recall_guess.h). */
     uint64_t recall_count;
+    struct map holders; /* The open epoch of each front that this node serves (recall.h). */
     struct mono quorum_reported; /* When its loss was last reported; 0 while there is a quorum. */
     bool disk_reported;
     uint64_t api_dropped; /* requests dropped since the last advisory about them */

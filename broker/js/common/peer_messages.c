@@ -55,6 +55,7 @@ void engine_frames_pull(struct engine *e, const struct pull_registration *r)
     writer_i64(&w, r->min_ack_pending);
     writer_u8(&w, r->priority);
     writer_text16(&w, r->pin);
+    if (r->holder != 0) writer_u64(&w, r->holder); /* Earlier versions ignore it. */
     frame_to_leader(e, &w);
 }
 

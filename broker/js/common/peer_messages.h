@@ -71,6 +71,7 @@ struct pull_registration {
     int64_t min_pending, min_ack_pending;
     uint8_t priority;
     struct text pin; /* the client's; empty: none */
+    uint64_t holder; /* The front that has sent the request (recall.h), or 0. */
 };
 void engine_frames_pull(struct engine *e, const struct pull_registration *r);
 void engine_frames_pull_end(struct engine *e, uint32_t consumer, uint64_t id, bool expired);

@@ -25,6 +25,7 @@
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
 #include "broker/js/consumer/push.h"
+#include "broker/js/consumer/recall.h"
 #include "broker/js/consumer/redeliver.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/array.h"
@@ -97,7 +98,7 @@ bool deliver_target(struct js_consumer *jc, uint64_t available, struct deliver_s
     if (jc->push) {
         slot->bytes_max = push_rate(jc);
         if (push_stalled(jc) || slot->bytes_max <= 0) return false;
-        slot->target = push_target(jc, available, &share, &slot->request);
+        slot->target = push_target(jc, available, &share, slot);
         slot->count = share;
         return slot->target != 0 && share != 0;
     }
@@ -106,6 +107,7 @@ bool deliver_target(struct js_consumer *jc, uint64_t available, struct deliver_s
     slot->waiting = w;
     slot->target = w->node;
     slot->request = w->asked.id;
+    slot->holder = recall_holder(jc, w->asked.holder);
     slot->count = share;
     if (w->bytes_limited) slot->bytes_max = w->asked.bytes;
     return true;
@@ -288,6 +290,7 @@ void deliver_propose(struct js_consumer *jc,
                                 .consumer = c->id,
                                 .target = slot->target,
                                 .request = slot->request,
+                                .holder = slot->holder,
                                 .expect_delivered = consumer_stand(c, expected),
                                 .skip_to = p->skip_to,
                                 .fresh_count = p->fresh_count,

@@ -6,6 +6,7 @@
 struct deliver_slot {
     node_id target;
     uint64_t request, count; /* at most so many */
+    uint64_t holder;         /* As in command_deliver. */
     struct pull_waiting *waiting;
     int64_t bytes_max, bytes;
     uint64_t weighed; /* so many messages */

@@ -9,6 +9,7 @@
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
 #include "broker/js/consumer/push.h"
+#include "broker/js/consumer/recall.h"
 #include "broker/js/consumer/redeliver.h"
 #include "broker/js/consumer/unreadable.h"
 #include "broker/js/stream/publish_headers.h"
@@ -85,7 +86,9 @@ bool deliver_send(struct js_consumer *jc,
                           .header = m->header,
                           .body = m->body,
                           .placed = jc->push && !jc->consumer->local,
-                          .deliver = to->subject};
+                          .deliver = to->subject,
+                          .holder = to->holder,
+                          .group = jc->consumer->config.deliver_group};
     *bytes = (int64_t)(out.subject.bytes + out.reply.bytes + out.header.bytes + out.body.bytes);
     jc->client.sent_at = env_mono(e->o.env);
     bool bare = jc->consumer->config.headers_only;
@@ -180,7 +183,8 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
 static size_t deliver_out_push(struct js_consumer *jc, const struct state_delivery *d)
 {
     const struct deliver_to to = {.account = jc->stream->account,
-                                  .subject = jc->consumer->config.deliver_subject};
+                                  .subject = jc->consumer->config.deliver_subject,
+                                  .holder = d->holder};
     for (size_t i = 0; i < d->count; i++) {
         struct store_msg m;
         int64_t bytes = 0;
@@ -199,6 +203,10 @@ static size_t deliver_out_push(struct js_consumer *jc, const struct state_delive
 
 size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d)
 {
+    if (d->holder != 0 && !recall_serves(jc->engine, d->holder)) {
+        ack_undeliverable(jc, d->items, d->count);
+        return d->count;
+    }
     return jc->push ? deliver_out_push(jc, d) : deliver_out_pull(jc, d);
 }
 
@@ -223,7 +231,13 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
 {
     struct engine *e = jc->engine;
     if (e->leads) redeliver_delivered(jc, d->items, d->count);
-    if (!deliver_ours(jc, d)) return;
+    if (!deliver_ours(jc, d)) {
+        /* The leader has not heard yet that the front has come here. Its former node may be dead.
+         */
+        if (d->holder != 0 && recall_serves(e, d->holder))
+            ack_undeliverable(jc, d->items, d->count);
+        return;
+    }
     jc->active = env_mono(e->o.env);
     /* Without acks, apply takes it out of such a stream right behind this: now or never. */
     const struct consumer *c = jc->consumer;

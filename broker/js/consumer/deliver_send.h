@@ -19,6 +19,7 @@ int deliver_read(struct js_consumer *jc, stream_seq seq, struct store_msg *m);
 struct deliver_to {
     struct account *account;
     struct text subject;
+    uint64_t holder; /* The front whose members of the consumer's group get it; 0: any member. */
     char pin[JS_PIN_BYTES + 1]; /* The request's pin id if its consumer pins clients, else empty. */
 };
 

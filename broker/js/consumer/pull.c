@@ -22,7 +22,7 @@
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_body.h"
-#include "broker/js/consumer/recall.h"
+#include "broker/js/consumer/recall_guess.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish_headers.h"
 
@@ -360,7 +360,7 @@ static void pull_continue(struct js_consumer *jc, struct front_request *r, struc
     b->expires = left_of(b->expires, r->age_ns);
     front_request_progress(r, r->progress);
     struct recall_span span = {r->epoch->lost_after, r->epoch->recalled_until, false};
-    if (r->again) recall_lost(jc->engine, r->epoch, span, is_consumer, jc);
+    if (r->again) recall_guess(jc->engine, r->epoch, span, is_consumer, jc);
 }
 
 void pull_request(struct js_consumer *jc,
@@ -385,6 +385,7 @@ void pull_request(struct js_consumer *jc,
         if (request != NULL) pull_continue(jc, request, &b);
         struct pull_request *p = pull_new(jc, a, inbox, &b);
         p->request = front_request_ref(request);
+        if (request != NULL) p->asked.holder = request->epoch->holder;
         front_request_tie(request, &p->tie, pull_cut);
         if (!inbox_heard(e, a, inbox)) {
             pull_absent(p); /* its SUB may be the client's next line */

@@ -14,7 +14,9 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/clockwork.h"
+#include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/push.h"
+#include "broker/js/consumer/recall.h"
 #include "broker/js/stream/publish_headers.h"
 
 #define PUSH_WINDOW_MAX ((int64_t)MIB(32))
@@ -80,8 +82,20 @@ static node_id push_sender(const struct js_consumer *jc)
     return least;
 }
 
-/* Members take turns, wherever they are; a node gets in one go what is for all of its members. */
-static node_id push_turn(struct js_consumer *jc, uint64_t count, uint64_t *share)
+/* Finds the front of a node's member with this index, if the delivery is to name it. */
+static struct router_member push_member(const struct js_consumer *jc, node_id node, uint64_t index)
+{
+    const struct consumer_config *c = &jc->consumer->config;
+    struct router_member member = {.node = node, .index = index};
+    if (session_all(jc->engine->o.state)->by_id.count != 0 && recall_holder(jc, 1) != 0)
+        router_find_member(jc->engine->o.router, jc->stream->account, c->deliver_subject,
+                           c->deliver_group, &member);
+    return member;
+}
+
+/* Members take turns, wherever they are; a node, or a front, gets in one go what is for all of its
+ * members. */
+static node_id push_turn(struct js_consumer *jc, uint64_t count, uint64_t *share, uint64_t *holder)
 {
     struct router_node nodes[JS_NODES_MAX];
     uint64_t members = 0;
@@ -92,17 +106,22 @@ static node_id push_turn(struct js_consumer *jc, uint64_t count, uint64_t *share
     uint64_t at = jc->leader.spread % members;
     while (at >= n->members)
         at -= n++->members;
-    uint64_t turns = n->members - at, fair = (count * turns + members - 1) / members;
+    struct router_member member = push_member(jc, n->node, at);
+    uint64_t turns = member.alike != 0 ? member.alike : n->members - at;
+    uint64_t fair = (count * turns + members - 1) / members;
+    *holder = member.holder;
     if (fair < *share) *share = fair;
     jc->leader.spread += (uint32_t)(*share < turns ? *share : turns);
     return n->node;
 }
 
-node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, uint64_t *request)
+node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, struct deliver_slot *slot)
 {
     bool turns = !jc->consumer->local && jc->consumer->config.deliver_group.bytes != 0;
-    node_id node = turns ? push_turn(jc, count, share) : push_sender(jc);
-    if (node != 0) *request = engine_frames_boots(jc->engine, node);
+    node_id node = turns ? push_turn(jc, count, share, &slot->holder) : push_sender(jc);
+    if (node == 0) return 0;
+    slot->request = engine_frames_boots(jc->engine, node);
+    if (!turns) slot->holder = push_member(jc, node, 0).holder;
     return node;
 }
 

@@ -10,8 +10,11 @@ void push_close(struct js_consumer *jc);
 void push_reopen(struct js_consumer *jc);
 bool push_bound(const struct js_consumer *jc);
 bool push_reachable(const struct js_consumer *jc); /* and on a node that can be sent to */
-/* Which node gets the next messages, and at most how many of `count`. 0: nobody. */
-node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, uint64_t *request);
+struct deliver_slot;
+/* Which node gets the next messages, and at most how many of `count`. 0: nobody. Sets the slot's
+ * request and holder. */
+node_id
+push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, struct deliver_slot *slot);
 void push_sent(struct js_consumer *jc, int64_t bytes);
 bool push_stalled(const struct js_consumer *jc);
 /* How many bytes may be picked now, of `most`: what is in flight counts as if it were sent. */

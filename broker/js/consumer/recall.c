@@ -1,74 +1,86 @@
 /* recall.c - see recall.h. */
 #include "broker/js/consumer/recall.h"
 
+#include <stdlib.h>
+
+#include "store/base/array.h"
 #include "store/state/paged/pending.h"
 
-#define RECALL_NOTES 65536u /* Older deliveries wait for ack_wait. */
-/* Time for the acks of deliveries that did arrive, here or at another front that left the node. */
-#define RECALL_DELAY_NS (200 * (int64_t)NS_PER_MS)
+#define STEP_MESSAGES 64
 
-struct recall_note {
-    log_index index;
-    node_id target; /* 0: it was taken back. */
-    stream_seq sseq;
-    uint64_t cseq;
-    uint32_t consumer;
-};
-
-void recall_note(struct js_consumer *jc, const struct state_delivery *d)
+void recall_begin(struct recall *r)
 {
-    struct engine *e = jc->engine;
-    if (session_all(e->o.state)->by_id.count == 0 || !consumer_tracks(jc->consumer)) return;
-    if (e->recall_ring == NULL) e->recall_ring = check_alloc(RECALL_NOTES * sizeof *e->recall_ring);
-    for (size_t i = 0; i < d->count; i++) {
-        e->recall_ring[e->recall_count++ % RECALL_NOTES] =
-            (struct recall_note){.index = state_at(e->o.state).index + 1,
-                                 .target = d->target,
-                                 .sseq = d->items[i].sseq,
-                                 .cseq = d->items[i].cseq,
-                                 .consumer = jc->consumer->id};
+    size_t max = 0;
+    CHECK(r->holder != 0 && r->consumers == NULL);
+    r->until_ns = state_now(r->engine->o.state).ns;
+    /* A front also gets deliveries of other accounts, through imports. */
+    LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node) {
+        for (const struct consumer *c = NULL; (c = consumer_after(js->stream, c)) != NULL;) {
+            if (c->pending.count == 0) continue;
+            ARRAY_ROOM(r->consumers, max, r->count + 1, 16);
+            r->consumers[r->count++] = c->id;
+        }
     }
 }
 
-static void take_back(struct engine *e, struct consumer *c, struct recall_note *note)
+/* Apply ignores the command if the message was delivered again meanwhile. */
+static void take_back(struct engine *e, const struct consumer *c, const struct consumer_pending *p)
 {
-    struct consumer_pending p;
-    note->target = 0;
-    /* Apply checks an UNSENT again, so a page that is on disk need not be read here. */
-    bool known = pending_resident(&c->pending, note->sseq);
-    if (known &&
-        (!pending_find(&c->pending, note->sseq, &p) || p.cseq != note->cseq || p.delay_ns >= 0))
-        return;
-    /* The delivery may have arrived, so it counts, unless that would use up max_deliver. */
-    bool counts = known && c->config.max_deliver <= 0;
-    struct command_ack ack = {.stream = c->stream->id,
-                              .consumer = c->id,
-                              .kind = counts ? ACK_NAK : ACK_UNSENT,
-                              .delay_ns = RECALL_DELAY_NS,
-                              .cseq = counts ? 0 : note->cseq,
-                              .seq_count = 1};
-    entry_put_ack(propose_open(e->o.group, 80), &ack, &note->sseq);
+    const struct command_ack ack = {.stream = c->stream->id,
+                                    .consumer = c->id,
+                                    .kind = ACK_UNSENT,
+                                    .cseq = p->cseq,
+                                    .seq_count = 1};
+    entry_put_ack(propose_open(e->o.group, 80), &ack, &p->sseq);
     propose_close(e->o.group, NULL);
 }
 
-void recall_lost(struct engine *e,
-                 const struct front_epoch *epoch,
-                 struct recall_span span,
-                 bool (*wanted)(const void *ctx, const struct js_consumer *jc),
-                 const void *ctx)
+static enum recall_result step_consumer(struct recall *r, struct consumer *c)
 {
-    uint64_t oldest = e->recall_count > RECALL_NOTES ? e->recall_count - RECALL_NOTES : 0;
-    const struct consumer *asked = NULL;
-    bool answer = false;
-    for (uint64_t i = e->recall_count; i > oldest && epoch->former_count != 0; i--) {
-        struct recall_note *note = &e->recall_ring[(i - 1) % RECALL_NOTES];
-        if (note->index <= span.after) return;
-        if (note->index > span.until || !front_request_is_former(epoch, note->target)) continue;
-        if (span.peers_only && note->target == e->o.self) continue;
-        struct consumer *c = state_consumer_by_id(e->o.state, note->consumer);
-        if (c == NULL) continue;
-        if (c != asked) answer = wanted(ctx, c->engine);
-        asked = c;
-        if (answer) take_back(e, c, note);
+    struct pending_range page;
+    struct consumer_pending p;
+    if (!pending_range_after(&c->pending, r->after, &page)) return RECALL_DONE;
+    if (!pending_fetch(&c->pending, page.last) && ++r->tries < STORE_READ_TRIES)
+        return RECALL_READING;
+    r->tries = 0;
+    for (int n = 0; n < STEP_MESSAGES && pending_between(&c->pending, r->after, page.last, &p);
+         n++) {
+        r->after = p.sseq;
+        bool held = p.holder == r->holder && p.delay_ns < 0 && p.time_ns <= r->until_ns;
+        if (held && r->lost(r, c, p.cseq)) take_back(r->engine, c, &p);
     }
+    pending_trim(r->engine->o.state);
+    scheduler_count(r->engine->o.env, STEP_MESSAGES / 4);
+    return RECALL_MORE;
+}
+
+enum recall_result recall_step(struct recall *r)
+{
+    if (r->count == 0 || !r->engine->started) return RECALL_DONE;
+    struct consumer *c = state_consumer_by_id(r->engine->o.state, r->consumers[r->count - 1]);
+    enum recall_result result = c == NULL ? RECALL_DONE : step_consumer(r, c);
+    if (result != RECALL_DONE) return result;
+    r->after = 0;
+    r->count--;
+    return RECALL_MORE;
+}
+
+void recall_free(struct recall *r)
+{
+    free(r->consumers);
+    r->consumers = NULL;
+    r->count = 0;
+}
+
+void recall_serve(struct engine *e, struct front_epoch *epoch)
+{
+    CHECK(epoch->holder != 0 && epoch->ops != NULL);
+    (void)map_take_u64(&e->holders, epoch->holder);
+    map_put_u64(&e->holders, epoch->holder, epoch);
+}
+
+void recall_leave(struct engine *e, const struct front_epoch *epoch)
+{
+    if (map_get_u64(&e->holders, epoch->holder) == epoch)
+        (void)map_take_u64(&e->holders, epoch->holder);
 }

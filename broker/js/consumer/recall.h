@@ -1,25 +1,53 @@
-/* recall.h - takes back deliveries that were on their way to a front when it left a node, so that
- * they come again at once and not after ack_wait. Thread: loop.
+/* recall.h - takes back the deliveries that a front has lost, so that they come again at once and
+ * not after ack_wait. Thread: loop.
  *
- * Only the node that was left knows which of its subscribers got a delivery. So the front's new
- * node takes back every unacknowledged one that went to that node after the last log entry that
- * the front has heard of, for the consumers that the front listens to. */
+ * From LEVEL_HOLDERS on, the leader names in each delivery the front that gets it, and the pending
+ * message keeps that *holder*. Only the node on which the holder has an open epoch sends such a
+ * delivery. A front remembers the last delivery that it got of each consumer, so the node that it
+ * comes to next takes back exactly the later ones. */
 #pragma once
 
 #include "broker/js/common/js.h"
 
-/* The log entries after one index and up to another. */
-struct recall_span {
-    log_index after, until;
-    bool peers_only; /* This node's deliveries in them went to the front's present link. */
+/* One pass over the messages that a front holds. */
+struct recall {
+    struct engine *engine;
+    uint64_t holder;
+    /* Returns whether to take back the delivery with this consumer sequence. */
+    bool (*lost)(struct recall *r, const struct consumer *c, uint64_t cseq);
+    int64_t until_ns;    /* The log's time at the start. Later deliveries stay. */
+    uint32_t *consumers; /* The ids of those that remain; the pass is at the last one. */
+    size_t count;
+    stream_seq after;
+    unsigned tries; /* Waits for the page after `after`. */
 };
 
-/* Notes a delivery that is being applied, on every node. */
-void recall_note(struct js_consumer *jc, const struct state_delivery *d);
-/* Takes back the deliveries that the front may have lost, of each consumer that `wanted` accepts.
- */
-void recall_lost(struct engine *e,
-                 const struct front_epoch *epoch,
-                 struct recall_span span,
-                 bool (*wanted)(const void *ctx, const struct js_consumer *jc),
-                 const void *ctx);
+enum recall_result { RECALL_DONE, RECALL_MORE, RECALL_READING };
+
+/* Returns the number by which a front knows a consumer. */
+static inline uint64_t recall_consumer_key(struct text stream, struct text consumer)
+{
+    return map_hash(map_hash(0, stream), consumer);
+}
+
+/* Starts a pass. The caller has set `engine`, `holder` and `lost`. */
+void recall_begin(struct recall *r);
+/* Proposes to take back the next few messages. After RECALL_READING, wait a moment for the disk. */
+enum recall_result recall_step(struct recall *r);
+/* Harmless for a zeroed struct, and after RECALL_DONE. */
+void recall_free(struct recall *r);
+
+/* Makes this node send the deliveries that name the epoch's holder, or stop sending them. */
+void recall_serve(struct engine *e, struct front_epoch *epoch);
+void recall_leave(struct engine *e, const struct front_epoch *epoch);
+static inline bool recall_serves(const struct engine *e, uint64_t holder)
+{
+    return map_get_u64(&e->holders, holder) != NULL;
+}
+/* Returns the holder that a delivery of the consumer to this front names: the front, or 0. */
+static inline uint64_t recall_holder(const struct js_consumer *jc, uint64_t front)
+{
+    bool named = front != 0 && consumer_tracks(jc->consumer) &&
+                 state_level(jc->engine->o.state) >= LEVEL_HOLDERS;
+    return named ? front : 0;
+}

@@ -122,7 +122,7 @@ void unreadable_consumer(struct js_consumer *jc)
 
 struct unreadable_held {
     struct unreadable_held *next;
-    uint64_t request;
+    uint64_t request, holder;
     size_t from, count;
     size_t fetched; /* The items below this one were fetched ahead. */
     uint8_t tries;  /* The waits for item `from`. The consumer's cursor may be closed meanwhile. */
@@ -139,6 +139,7 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     size_t count = d->count - from;
     struct unreadable_held *h = check_alloc(sizeof *h + count * sizeof h->items[0]);
     h->request = d->request;
+    h->holder = d->holder;
     h->count = count;
     if (count != 0) memcpy(h->items, d->items + from, count * sizeof h->items[0]);
     *end = h;
@@ -177,6 +178,7 @@ void unreadable_release(struct js_consumer *jc)
         }
         struct state_delivery d = {.target = jc->engine->o.self,
                                    .request = h->request,
+                                   .holder = h->holder,
                                    .items = h->items + h->from,
                                    .count = h->count - h->from};
         jc->cursor.tries = h->tries;

@@ -1,0 +1,76 @@
+/* recall_guess.c - see recall_guess.h. */
+#include "broker/js/consumer/recall_guess.h"
+
+#include "store/state/paged/pending.h"
+
+#define RECALL_NOTES 65536u /* Older deliveries wait for ack_wait. */
+/* Time for the acks of deliveries that did arrive, here or at another front that left the node. */
+#define RECALL_DELAY_NS (200 * (int64_t)NS_PER_MS)
+
+struct recall_note {
+    log_index index;
+    node_id target; /* 0: it was taken back. */
+    stream_seq sseq;
+    uint64_t cseq;
+    uint32_t consumer;
+};
+
+void recall_guess_note(struct js_consumer *jc, const struct state_delivery *d)
+{
+    struct engine *e = jc->engine;
+    if (session_all(e->o.state)->by_id.count == 0 || !consumer_tracks(jc->consumer)) return;
+    if (d->holder != 0) return;
+    if (e->recall_ring == NULL) e->recall_ring = check_alloc(RECALL_NOTES * sizeof *e->recall_ring);
+    for (size_t i = 0; i < d->count; i++) {
+        e->recall_ring[e->recall_count++ % RECALL_NOTES] =
+            (struct recall_note){.index = state_at(e->o.state).index + 1,
+                                 .target = d->target,
+                                 .sseq = d->items[i].sseq,
+                                 .cseq = d->items[i].cseq,
+                                 .consumer = jc->consumer->id};
+    }
+}
+
+static void take_back(struct engine *e, struct consumer *c, struct recall_note *note)
+{
+    struct consumer_pending p;
+    note->target = 0;
+    /* Apply checks an UNSENT again, so a page that is on disk need not be read here. */
+    bool known = pending_resident(&c->pending, note->sseq);
+    if (known &&
+        (!pending_find(&c->pending, note->sseq, &p) || p.cseq != note->cseq || p.delay_ns >= 0))
+        return;
+    /* The delivery may have arrived, so it counts, unless that would use up max_deliver. */
+    bool counts = known && c->config.max_deliver <= 0;
+    struct command_ack ack = {.stream = c->stream->id,
+                              .consumer = c->id,
+                              .kind = counts ? ACK_NAK : ACK_UNSENT,
+                              .delay_ns = RECALL_DELAY_NS,
+                              .cseq = counts ? 0 : note->cseq,
+                              .seq_count = 1};
+    entry_put_ack(propose_open(e->o.group, 80), &ack, &note->sseq);
+    propose_close(e->o.group, NULL);
+}
+
+void recall_guess(struct engine *e,
+                  const struct front_epoch *epoch,
+                  struct recall_span span,
+                  bool (*wanted)(const void *ctx, const struct js_consumer *jc),
+                  const void *ctx)
+{
+    uint64_t oldest = e->recall_count > RECALL_NOTES ? e->recall_count - RECALL_NOTES : 0;
+    const struct consumer *asked = NULL;
+    bool answer = false;
+    for (uint64_t i = e->recall_count; i > oldest && epoch->former_count != 0 && !epoch->exact;
+         i--) {
+        struct recall_note *note = &e->recall_ring[(i - 1) % RECALL_NOTES];
+        if (note->index <= span.after) return;
+        if (note->index > span.until || !front_request_is_former(epoch, note->target)) continue;
+        if (span.peers_only && note->target == e->o.self) continue;
+        struct consumer *c = state_consumer_by_id(e->o.state, note->consumer);
+        if (c == NULL) continue;
+        if (c != asked) answer = wanted(ctx, c->engine);
+        asked = c;
+        if (answer) take_back(e, c, note);
+    }
+}
