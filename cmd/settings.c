@@ -14,6 +14,7 @@
 #include "cmd/conf/conf_value.h"
 #include "cmd/flags.h"
 #include "cmd/ocis/ocis.h"
+#include "cmd/tool/tool_options.h"
 
 #define HELD_LEVEL "GANNET_MAX_FEATURE_LEVEL"
 
@@ -22,19 +23,53 @@ bool settings_seem_meant_for_ocis(const struct flags *f)
     return f->config == NULL && f->setting_count == 0 && ocis_settings_in_environment();
 }
 
-/* Other programs set GANNET_ variables too, Kubernetes for one, so only near misses are reported.
- */
-static void warn_if_misspelt(struct conf *c, struct text name)
+/* Returns the setting's variable that the name nearly is, or no bytes. */
+static struct text nearest_variable(struct text name)
 {
-    const char *meant = NULL;
+    struct text meant = {0};
+    size_t least = name.bytes / 8 + 1;
     for (size_t i = 0; i <= OCIS_VALUES; i++) {
-        const char *known = i < OCIS_VALUES ? ocis_settings_rows[i].variables : HELD_LEVEL;
-        if (text_equal(name, text_of(known))) return;
-        if (conf_keys_distance(name, text_of(known)) <= name.bytes / 8) meant = known;
+        struct text all = text_of(i < OCIS_VALUES ? ocis_settings_rows[i].variables : HELD_LEVEL);
+        while (all.bytes != 0) {
+            struct text known = text_cut(&all, ' ');
+            size_t distance = conf_keys_distance(name, known);
+            if (distance >= least) continue;
+            least = distance;
+            meant = known;
+        }
     }
-    if (meant != NULL)
-        conf_value_warn(c, NULL, "the variable %.*s has no effect; did you mean %s?",
-                        (int)name.bytes, name.at, meant);
+    return meant;
+}
+
+/* Kubernetes sets such variables for each Service whose name begins with nats or gannet. */
+static bool is_service_link(const char *entry, struct text name)
+{
+    static const char *const parts[] = {"_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP"};
+    for (size_t i = 0; i < ARRAY_COUNT(parts); i++) {
+        if (memmem(name.at, name.bytes, parts[i], strlen(parts[i])) != NULL) return true;
+    }
+    return strstr(entry, "_PORT=tcp://") != NULL || strstr(entry, "_PORT=udp://") != NULL;
+}
+
+/* `entry` is NAME=value. A config file may use any variable, so without `server` only near misses
+ * are reported. */
+static void warn_if_unknown(struct conf *c, const struct ocis *ocis, const char *entry)
+{
+    struct text name = {entry, strcspn(entry, "=")};
+    bool ours =
+        text_starts(name, TEXT("GANNET_")) || (ocis != NULL && text_starts(name, TEXT("NATS_")));
+    if (!ours || tool_options_reads(name) || (ocis != NULL && ocis_settings_reads(ocis, name)))
+        return;
+    struct text meant = nearest_variable(name);
+    if (text_equal(meant, name)) return;
+    if (meant.bytes != 0) {
+        conf_value_warn(c, NULL, "the variable %.*s has no effect; did you mean %.*s?",
+                        (int)name.bytes, name.at, (int)meant.bytes, meant.at);
+    } else if (ocis != NULL && entry[name.bytes] != 0 && entry[name.bytes + 1] != 0 &&
+               !is_service_link(entry, name)) {
+        conf_value_warn(c, NULL, "the variable %.*s has no effect: there is no such setting",
+                        (int)name.bytes, name.at);
+    }
 }
 
 int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
@@ -44,14 +79,12 @@ int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
     int rc = ocis == NULL ? 0 : ocis_conf(ocis, c);
     if (rc == 0 && f->config != NULL) rc = conf_read(c, f->config);
     /* As a variable, the setting is no error for the earlier version that a node goes back to. */
-    const char *held = variable_value(HELD_LEVEL);
+    const char *held = variable_without_comment(&c->arena, variable_value(HELD_LEVEL));
     if (rc == 0 && held != NULL) rc = conf_set(c, "max_feature_level", held, HELD_LEVEL);
     if (rc == 0) rc = flags_apply(f, c);
     if (rc == 0) rc = conf_finish(c);
-    for (char **at = environ; rc == 0 && *at != NULL; at++) {
-        if (text_starts(text_of(*at), TEXT("GANNET_")))
-            warn_if_misspelt(c, (struct text){*at, strcspn(*at, "=")});
-    }
+    for (char **at = environ; rc == 0 && *at != NULL; at++)
+        warn_if_unknown(c, ocis, *at);
     if (rc == 0 && ocis != NULL) ocis_warn(ocis, c);
     if (rc == 0 && ocis == NULL && settings_seem_meant_for_ocis(f))
         conf_value_warn(c, NULL,

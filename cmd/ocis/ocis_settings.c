@@ -160,6 +160,7 @@ static int take_setting(struct ocis *o,
     if (suspicion != NULL) warn(o, "%s: %s: the value %s", e->place, e->path, suspicion);
     o->values[value] = (struct ocis_setting){
         .text = x.text,
+        .written = arena_string(&o->arena, text_of(e->text)),
         .origin =
             x.variable == NULL ? e->place : arena_print(&o->arena, "%s, $%s", e->place, x.variable),
         .given = true,
@@ -246,12 +247,29 @@ static int read_files(struct ocis *o, const struct ocis_folders *f)
 
 /* ---- the environment ---- */
 
+static const char *const folders[] = {"OCIS_BASE_DATA_PATH", "OCIS_CONFIG_DIR", "OC_BASE_DATA_PATH",
+                                      "OC_CONFIG_DIR"};
+
 /* Tells whether an entry of the environment, NAME=value, sets one of the settings. */
 static bool is_setting(const char *entry)
 {
     struct text name = {entry, strcspn(entry, "=")};
     for (size_t value = 0; value < OCIS_VALUES; value++) {
         if (text_has_word(text_of(ocis_settings_rows[value].variables), name)) return true;
+    }
+    return false;
+}
+
+bool ocis_settings_reads(const struct ocis *o, struct text variable)
+{
+    if (is_setting(variable.at) || text_starts(variable, TEXT("NATS_TRACING_")) ||
+        text_has_word(TEXT("NATS_DEBUG_PPROF NATS_DEBUG_ZPAGES"), variable))
+        return true;
+    for (size_t value = 0; value < OCIS_VALUES; value++) {
+        struct text written = text_of(o->values[value].written);
+        if (written.bytes != 0 &&
+            memmem(written.at, written.bytes, variable.at, variable.bytes) != NULL)
+            return true;
     }
     return false;
 }
@@ -269,8 +287,6 @@ static bool has_setting(const char *prefix)
 
 bool ocis_settings_in_environment(void)
 {
-    static const char *const folders[] = {"OCIS_BASE_DATA_PATH", "OCIS_CONFIG_DIR",
-                                          "OC_BASE_DATA_PATH", "OC_CONFIG_DIR"};
     for (size_t i = 0; i < ARRAY_COUNT(folders); i++) {
         if (variable_value(folders[i]) != NULL) return true;
     }
@@ -292,10 +308,47 @@ static int check_names(struct ocis *o)
     return 0;
 }
 
+/* Returns true for addresses, numbers and words. Passwords, names and paths may contain anything.
+ */
+static bool excludes_comments(size_t value)
+{
+    static const enum ocis_value plain[] = {
+        OCIS_HOST,
+        OCIS_PORT,
+        OCIS_LOG_LEVEL,
+        OCIS_DEBUG_ADDR,
+        OCIS_CLUSTER_LISTEN,
+        OCIS_CLUSTER_ROUTES,
+        OCIS_CLUSTER_EXPECTED,
+        OCIS_CLUSTER_REMOTE,
+        OCIS_MEMORY_BUDGET,
+        OCIS_MAX_PAYLOAD,
+        OCIS_CLUSTER_ADVERTISE,
+        OCIS_FRONT_LISTEN,
+        OCIS_HUB,
+        OCIS_CLUSTER_VOTER_WAIT,
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(plain); i++) {
+        if (plain[i] == value) return true;
+    }
+    return ocis_settings_rows[value].type == OCIS_BOOL;
+}
+
+static void warn_of_comment(struct ocis *o, const char *name)
+{
+    const char *text = variable_value(name);
+    if (text != NULL && variable_has_comment(text)) warn(o, "%s " VARIABLE_COMMENT_WARNING, name);
+}
+
 static void take_variable(struct ocis *o, size_t value, const char *name)
 {
     struct ocis_setting *s = &o->values[value];
     const char *text = variable_value(name);
+    if (excludes_comments(value)) {
+        text = variable_without_comment(&o->arena, text);
+    } else {
+        warn_of_comment(o, name);
+    }
     /* Kubernetes sets NATS_NATS_PORT so for a service named nats-nats; ocis skips it, too. */
     if (text == NULL || (value == OCIS_PORT && strncmp(text, "tcp://", 6) == 0)) return;
     bool same = strcmp(s->text, text) == 0 || (ocis_settings_rows[value].type == OCIS_BOOL &&
@@ -311,9 +364,11 @@ static void read_environment(struct ocis *o)
 {
     /* The service's README names ENABLE_TLS, but its code does not read it. So this name can ask
      * for TLS, and cannot switch off what another source asks for. */
-    const char *enable = variable_value("ENABLE_TLS");
+    const char *enable = variable_without_comment(&o->arena, variable_value("ENABLE_TLS"));
     if (enable != NULL && bool_text(enable) != bool_text("false"))
         take_variable(o, OCIS_ENABLE_TLS, "ENABLE_TLS");
+    for (size_t i = 0; i < ARRAY_COUNT(folders); i++)
+        warn_of_comment(o, folders[i]);
     for (size_t value = 0; value < OCIS_VALUES; value++) {
         char *rest = arena_string(&o->arena, text_of(ocis_settings_rows[value].variables));
         for (const char *name = NULL; (name = strsep(&rest, " ")) != NULL;)

@@ -7,7 +7,7 @@
 #include "store/base/arena.h"
 #include "store/base/check.h"
 
-#define OCIS_WARNINGS_MAX 12
+#define OCIS_WARNINGS_MAX 24
 
 enum ocis_value {
     OCIS_HOST,
@@ -73,6 +73,7 @@ extern const struct ocis_row ocis_settings_rows[OCIS_VALUES];
 struct ocis_setting {
     const char *text;    /* Never NULL. A boolean is "true" or "false". */
     const char *origin;  /* A variable, file:line, or "default". */
+    const char *written; /* A YAML value before its variables were replaced; or NULL. */
     bool given;          /* Not a default. */
     bool by_opencloud;   /* Given in a file that only OpenCloud has. */
     const char *missing; /* A variable that the YAML value names and that is not set; or NULL. */
@@ -92,5 +93,7 @@ struct ocis {
 NODISCARD int ocis_settings_read(struct ocis *o);
 /* Tells whether the environment has a variable that only this profile reads. */
 bool ocis_settings_in_environment(void);
+/* Returns true if the variable is a setting of the service, or one of the YAML values names it. */
+bool ocis_settings_reads(const struct ocis *o, struct text variable);
 bool ocis_settings_on(const struct ocis *o, enum ocis_value value);
 bool ocis_settings_clustered(const struct ocis *o);

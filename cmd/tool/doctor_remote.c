@@ -87,7 +87,8 @@ static bool ask_http_list(struct text list, struct writer *answer)
 
 bool doctor_remote_ask(struct tool_login *login, struct writer *answer)
 {
-    const char *debug_address = variable_value("NATS_DEBUG_ADDR");
+    static struct arena texts;
+    const char *debug_address = variable_without_comment(&texts, variable_value("NATS_DEBUG_ADDR"));
     struct text url = text_of(login->url);
     if (login->url == NULL && login->context == NULL) {
         if (debug_address == NULL) return ask_usual_ports(login, answer);

@@ -65,6 +65,16 @@ int tool_options_take(struct tool_login *l, const char *prefix, int count, char 
     return 0;
 }
 
+bool tool_options_reads(struct text variable)
+{
+    for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
+        if (text_equal(variable, text_of(row->gannet_variable)) ||
+            text_equal(variable, text_of(row->nats_variable)))
+            return true;
+    }
+    return text_has_word(TEXT("GANNET_IMPORT_FROM GANNET_IMPORT_TO"), variable);
+}
+
 void tool_options_help(FILE *to)
 {
     (void)fputs("Address and login; a flag wins over a variable:\n", to);
@@ -118,7 +128,11 @@ static void fill_from_variables(struct tool_login *l, bool gannet)
     struct tool_login given = {0};
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         const char *name = gannet ? row->gannet_variable : row->nats_variable;
-        *field_of(&given, row) = variable_value(name);
+        const char *value = variable_value(name);
+        if (row->at == AT(url)) value = variable_without_comment(&texts, value);
+        if (value != NULL && variable_has_comment(value))
+            (void)fprintf(stderr, "gannet: warning: %s " VARIABLE_COMMENT_WARNING "\n", name);
+        *field_of(&given, row) = value;
     }
     /* With NATS_URL, the other variables of `nats` are meant for that server. */
     if (!gannet && l->url != NULL && given.url != NULL && strcmp(l->url, given.url) != 0) return;

@@ -28,6 +28,8 @@ int tool_options_take(struct tool_login *l, const char *prefix, int count, char 
 /* Fills in what the flags have left open, from the named context and, if `environment` is true,
  * from the weaker sources. Returns false after it has printed an error. */
 bool tool_options_finish(struct tool_login *l, bool environment);
+/* Returns true if a tool reads the variable of this name. */
+bool tool_options_reads(struct text variable);
 /* Prints the help for the options of this file. */
 void tool_options_help(FILE *to);
 /* Takes the first URL off a list with commas between them. A password may hold a comma. */

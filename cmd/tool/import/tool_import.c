@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/common/variable.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/import/import_stream.h"
 #include "cmd/tool/tools.h"
@@ -187,7 +188,9 @@ static bool finish_all(struct job *j)
 
 static bool finish_login(struct tool_login *l, const char *variable, bool usual_variables)
 {
-    if (l->url == NULL && l->context == NULL) l->url = getenv(variable);
+    static struct arena texts;
+    if (l->url == NULL && l->context == NULL)
+        l->url = variable_without_comment(&texts, getenv(variable));
     return tool_options_finish(l, usual_variables && l->url == NULL);
 }
 
