@@ -31,25 +31,6 @@ struct trace {
 
 /* ---- what the headers ask for ---- */
 
-/* Takes a line off a header block. Returns an empty text if no complete one is left. */
-static struct text take_line(struct text *rest)
-{
-    const char *end = memmem(rest->at, rest->bytes, "\r\n", 2);
-    if (end == NULL) return (struct text){0};
-    struct text line = {.at = rest->at, .bytes = (size_t)(end - rest->at)};
-    *rest = (struct text){.at = end + 2, .bytes = rest->bytes - line.bytes - 2};
-    return line;
-}
-
-/* Takes the next header. Returns false at the first line that has no name. */
-static bool take_header(struct text *rest, struct text *name, struct text *value)
-{
-    struct text line = take_line(rest);
-    *name = text_cut(&line, ':');
-    *value = text_trim(line, " \t");
-    return line.at != NULL && name->bytes != 0;
-}
-
 struct text trace_dest(struct text header)
 {
     static const char name[] = "Nats-Trace-Dest";
@@ -66,10 +47,10 @@ bool trace_wants_only(struct text header)
 
 bool trace_has_parent(struct text header)
 {
-    (void)take_line(&header);
-    for (struct text name, value; take_header(&header, &name, &value);) {
-        if (text_equal_any_case(name, TEXT("traceparent")) && value.bytes == TRACE_PARENT_BYTES)
-            return memchr("13579bdf", value.at[value.bytes - 1], 8) != NULL;
+    struct text rest = header_fields(header);
+    for (struct header_field f; header_next(&rest, &f);) {
+        if (text_equal_any_case(f.name, TEXT("traceparent")) && f.value.bytes == TRACE_PARENT_BYTES)
+            return memchr("13579bdf", f.value.at[f.value.bytes - 1], 8) != NULL;
     }
     return false;
 }
@@ -79,14 +60,11 @@ bool trace_has_parent(struct text header)
 /* Each name once, with all its values. */
 static void put_headers(struct json_out *j, struct text block)
 {
-    struct {
-        struct text name, value;
-    } lines[TRACE_HEADERS_MAX];
+    struct header_field lines[TRACE_HEADERS_MAX];
     size_t count = 0;
-    (void)take_line(&block);
-    while (count < TRACE_HEADERS_MAX &&
-           take_header(&block, &lines[count].name, &lines[count].value))
-        count++;
+    block = header_fields(block);
+    while (count < TRACE_HEADERS_MAX && header_next(&block, &lines[count]))
+        count += lines[count].name.bytes != 0;
     for (size_t i = 0; i < count; i++) {
         bool seen = false;
         for (size_t k = 0; k < i && !seen; k++)

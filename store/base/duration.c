@@ -5,6 +5,7 @@
 
 #include "store/base/units.h"
 
+/* Apply parses TTLs with this file, so a change of the grammar needs a feature level. */
 static const struct unit {
     const char *name;
     int64_t ns;
@@ -12,6 +13,7 @@ static const struct unit {
     {"ns", 1},
     {"us", (int64_t)NS_PER_US},
     {"\xc2\xb5s", (int64_t)NS_PER_US},
+    {"\xce\xbcs", (int64_t)NS_PER_US}, /* Go takes the Greek letter as well as the micro sign. */
     {"ms", (int64_t)NS_PER_MS},
     {"s", (int64_t)NS_PER_S},
     {"m", 60 * (int64_t)NS_PER_S},

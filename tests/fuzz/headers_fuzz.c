@@ -1,6 +1,7 @@
 /* headers_fuzz.c - the headers of a published message: what was read lies within them, a value that
  * is found by its name is the one that was read, and durations survive being written. */
 #include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 #include "store/base/duration.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t bytes);
@@ -15,7 +16,7 @@ static void within(struct text part, struct text all)
 static void same_as_found(struct text read, struct text all, const char *name)
 {
     within(read, all);
-    if (read.bytes != 0) CHECK(text_equal(read, publish_headers_find(all, text_of(name))));
+    if (read.bytes != 0) CHECK(text_equal(read, header_find(all, name)));
 }
 
 static void try_duration(struct text text)

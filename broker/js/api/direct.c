@@ -15,6 +15,7 @@
 #include "broker/js/consumer/unreadable.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 
 #define DIRECT_LINE_BYTES 64 /* Of a message's HMSG line, without the subject, at the most. */
@@ -56,11 +57,11 @@ static struct text direct_header(struct direct_call *d, const struct store_msg *
 {
     struct writer *w = &d->header;
     w->bytes = 0;
-    publish_headers_extend(w, m->header);
+    header_extend(w, m->header);
     publish_headers_put_origin(w, d->from->config.name, m);
     if (d->want.batch != 0 || d->want.multi_last.count != 0) {
-        publish_headers_put_number(w, "Nats-Num-Pending", d->pending);
-        publish_headers_put_number(w, "Nats-Last-Sequence", d->last);
+        header_put_number(w, "Nats-Num-Pending", d->pending);
+        header_put_number(w, "Nats-Last-Sequence", d->last);
     }
     writer_put(w, "\r\n", 2);
     return writer_all(w);

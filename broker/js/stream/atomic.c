@@ -16,6 +16,7 @@
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
+#include "store/base/codec/header.h"
 #include "store/base/json_out.h"
 
 #define ATOMIC_ID_BYTES 64
@@ -253,7 +254,7 @@ static void atomic_mark(struct atomic *b)
     writer_put(&last, b->members.base + b->last_at, bytes);
     int rc = entry_get_publish(reader_of(last.base + 5, bytes - 5), &c);
     CHECK(rc == 0 && c.header.bytes > 2); /* it had a batch's id */
-    publish_headers_extend(&header, c.header);
+    header_extend(&header, c.header);
     writer_put(&header, ATOMIC_COMMIT "\r\n", sizeof ATOMIC_COMMIT + 1);
     c.header = writer_all(&header);
     b->members.bytes = b->last_at;

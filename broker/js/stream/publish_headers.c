@@ -1,7 +1,7 @@
 #include "broker/js/stream/publish_headers.h"
 
 #include "broker/js/common/js.h"
-#include "store/base/duration.h"
+#include "store/base/codec/header.h"
 #include "store/base/json_out.h"
 
 enum header_id {
@@ -47,19 +47,6 @@ static const struct header_row {
 };
 static_assert(ARRAY_COUNT(header_rows) <= 32, "those seen are bits");
 
-/* Takes one line off *rest, without its CRLF. False at the blank line or the end. */
-static bool header_line(struct text *rest, struct text *line)
-{
-    const char *lf = rest->bytes == 0 ? NULL : memchr(rest->at, '\n', rest->bytes);
-    if (lf == NULL) return false;
-    size_t bytes = (size_t)(lf - rest->at) + 1;
-    *line = (struct text){.at = rest->at, .bytes = bytes - 1};
-    if (line->bytes != 0 && line->at[line->bytes - 1] == '\r') line->bytes--;
-    rest->at += bytes;
-    rest->bytes -= bytes;
-    return line->bytes != 0;
-}
-
 static void header_rollup(struct publish_headers *h, struct text value)
 {
     if (text_equal_any_case(value, TEXT("sub"))) {
@@ -71,27 +58,10 @@ static void header_rollup(struct publish_headers *h, struct text value)
     }
 }
 
-bool publish_headers_ttl(struct text value, int64_t *ns)
-{
-    uint64_t seconds = 0;
-    if (text_equal_any_case(value, TEXT("never"))) {
-        *ns = -1;
-    } else if (duration_parse(value, ns)) {
-        bool good = *ns >= (int64_t)NS_PER_S;
-        *ns = *ns / (int64_t)NS_PER_S * (int64_t)NS_PER_S;
-        return good;
-    } else if (text_to_u64(value, &seconds) && seconds < INT64_MAX / NS_PER_S) {
-        *ns = (int64_t)(seconds * NS_PER_S);
-    } else {
-        return false;
-    }
-    return true;
-}
-
 /* 0 seconds: as if it weren't there. */
-static void header_ttl(struct publish_headers *h, struct text value)
+static void take_ttl(struct publish_headers *h, struct text value)
 {
-    h->bad_ttl = !publish_headers_ttl(value, &h->ttl_ns);
+    h->bad_ttl = !header_ttl_parse(value, &h->ttl_ns);
     if (h->bad_ttl || h->ttl_ns != 0) h->flags |= PUBLISH_TTL;
 }
 
@@ -116,7 +86,7 @@ static void header_take(struct publish_headers *h, const struct header_row *row,
         header_rollup(h, value);
         return;
     case HEADER_TTL:
-        header_ttl(h, value);
+        take_ttl(h, value);
         return;
     case HEADER_API_LEVEL:
         h->too_new = header_number(value) > JS_API_LEVEL;
@@ -130,15 +100,12 @@ static void header_take(struct publish_headers *h, const struct header_row *row,
 void publish_headers_parse(struct text header, struct publish_headers *out)
 {
     *out = (struct publish_headers){0};
-    struct text rest = header, line;
+    struct text rest = header_fields(header);
     uint32_t seen = 0;
-    (void)header_line(&rest, &line);
     out->line_bytes = header.bytes - rest.bytes;
-    while (header_line(&rest, &line)) {
-        if (line.bytes < 8 || memcmp(line.at, "Nats-", 5) != 0) continue;
-        struct text value = {line.at + 5, line.bytes - 5}, key = text_cut(&value, ':');
-        if (value.at == NULL) continue;
-        value = text_trim(value, " \t");
+    for (struct header_field f; header_next(&rest, &f);) {
+        if (!text_starts(f.name, TEXT("Nats-"))) continue;
+        struct text key = {f.name.at + 5, f.name.bytes - 5}, value = f.value;
         for (const struct header_row *r = header_rows; r < ARRAY_END(header_rows); r++) {
             if (!text_equal(key, r->key)) continue;
             uint32_t bit = UINT32_C(1) << (r - header_rows);
@@ -150,45 +117,12 @@ void publish_headers_parse(struct text header, struct publish_headers *out)
     }
 }
 
-struct text publish_headers_find(struct text header, struct text wanted)
-{
-    struct text rest = header, line;
-    (void)header_line(&rest, &line);
-    while (header_line(&rest, &line)) {
-        if (text_equal(text_cut(&line, ':'), wanted) && line.at != NULL)
-            return text_trim(line, " \t");
-    }
-    return (struct text){0};
-}
-
 bool publish_headers_too_new(struct text header)
 {
     struct publish_headers h;
     if (header.bytes == 0) return false;
     publish_headers_parse(header, &h);
     return h.too_new;
-}
-
-/* ---- writing ---- */
-
-void publish_headers_extend(struct writer *w, struct text stored)
-{
-    if (stored.bytes <= 2) stored = TEXT("NATS/1.0\r\n\r\n");
-    writer_put(w, stored.at, stored.bytes - 2);
-}
-
-void publish_headers_put(struct writer *w, const char *key, struct text value)
-{
-    writer_put(w, key, strlen(key));
-    writer_put(w, ": ", 2);
-    writer_put(w, value.at, value.bytes);
-    writer_put(w, "\r\n", 2);
-}
-
-void publish_headers_put_number(struct writer *w, const char *key, uint64_t value)
-{
-    char digits[20];
-    publish_headers_put(w, key, (struct text){digits, text_put_u64(digits, value)});
 }
 
 void publish_headers_put_origin(struct writer *w, struct text stream, const struct store_msg *m)
@@ -198,8 +132,8 @@ void publish_headers_put_origin(struct writer *w, struct text stream, const stru
     struct json_out j;
     json_out_init(&j, &quoted, false);
     json_out_time(&j, NULL, m->time_ns);
-    publish_headers_put(w, "Nats-Stream", stream);
-    publish_headers_put(w, "Nats-Subject", m->subject);
-    publish_headers_put_number(w, "Nats-Sequence", m->seq);
-    publish_headers_put(w, "Nats-Time-Stamp", text_trim(writer_all(&quoted), "\""));
+    header_put_line(w, "Nats-Stream", stream);
+    header_put_line(w, "Nats-Subject", m->subject);
+    header_put_number(w, "Nats-Sequence", m->seq);
+    header_put_line(w, "Nats-Time-Stamp", text_trim(writer_all(&quoted), "\""));
 }

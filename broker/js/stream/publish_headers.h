@@ -2,6 +2,7 @@
  * Parsed once, by the node that proposes; apply sees only the values. */
 #pragma once
 
+#include "store/base/codec/header.h"
 #include "store/state/command/entry.h"
 #include "store/store_types.h"
 
@@ -28,17 +29,13 @@ struct publish_headers {
 /* header: the whole block. Malformed lines are passed over, as they would be stored. The first of a
  * repeated header counts; an empty one is none, unless it is a text. */
 void publish_headers_parse(struct text header, struct publish_headers *out);
-/* A TTL's value: whole seconds, a duration, or never (-1). False: it is none. */
-bool publish_headers_ttl(struct text value, int64_t *ns);
-/* The value of one header in a block; empty: absent (or empty). */
-struct text publish_headers_find(struct text header, struct text key);
 /* Returns true if the block requires a higher API level than this server has. */
 bool publish_headers_too_new(struct text header);
 
-/* Starts a block with the lines of a stored one, which may be empty. The caller adds lines and then
- * the blank one. */
-void publish_headers_extend(struct writer *w, struct text stored);
-void publish_headers_put(struct writer *w, const char *key, struct text value);
-void publish_headers_put_number(struct writer *w, const char *key, uint64_t value);
+#define publish_headers_put header_put_line
+#define publish_headers_put_number header_put_number
+#define publish_headers_extend header_extend
+#define publish_headers_find(header, name) header_find(header, (name).at)
+#define publish_headers_ttl header_ttl_parse
 /* Adds the lines that say where and when a message was stored. */
 void publish_headers_put_origin(struct writer *w, struct text stream, const struct store_msg *m);

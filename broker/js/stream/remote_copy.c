@@ -23,7 +23,7 @@
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/copy.h"
-#include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 #include "store/state/command/entry_remote.h"
 #include "store/state/config/fields.h"
 #include "store/state/config/stream_rules.h"
@@ -261,8 +261,8 @@ static void take_control(struct remote_copy *r, const struct message *m)
     struct attempt *a = &r->attempt;
     struct text to = m->reply;
     uint64_t cseq = 0;
-    if (to.bytes == 0) to = publish_headers_find(m->header, TEXT("Nats-Consumer-Stalled"));
-    struct text last = publish_headers_find(m->header, TEXT("Nats-Last-Consumer"));
+    if (to.bytes == 0) to = header_find(m->header, "Nats-Consumer-Stalled");
+    struct text last = header_find(m->header, "Nats-Last-Consumer");
     if (text_to_u64(last, &cseq) && cseq != a->cseq) {
         stop(r);
         return;
@@ -327,7 +327,7 @@ static bool on_delivery(struct sub *s, const struct message *m)
 /* Returns the origin as the answer identifies it. An older server does not. */
 static uint32_t origin_of(const struct remote_copy *r, struct text header)
 {
-    struct text identity = publish_headers_find(header, TEXT("Nats-Stream-Identity"));
+    struct text identity = header_find(header, "Nats-Stream-Identity");
     uint32_t known = r->attempt.next.after.origin;
     if (identity.bytes != 0)
         return (uint32_t)XXH3_64bits(identity.at, identity.bytes) | SOURCE_REMOTE;

@@ -8,6 +8,7 @@
 #include "broker/js/stream/republish.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 
 void republish_send(void *engine, struct stream *s, const struct state_republish *r)
 {
@@ -17,10 +18,10 @@ void republish_send(void *engine, struct stream *s, const struct state_republish
     struct text none = {0};
     if (!e->leads) return;
     bool bare = s->config.republish->headers_only;
-    publish_headers_extend(&w, r->msg->header);
+    header_extend(&w, r->msg->header);
     publish_headers_put_origin(&w, s->config.name, r->msg);
-    publish_headers_put_number(&w, "Nats-Last-Sequence", r->before);
-    if (bare) publish_headers_put_number(&w, "Nats-Msg-Size", r->msg->body.bytes);
+    header_put_number(&w, "Nats-Last-Sequence", r->before);
+    if (bare) header_put_number(&w, "Nats-Msg-Size", r->msg->body.bytes);
     writer_put(&w, "\r\n", 2);
     (void)engine_send(e, js->account, r->to, none, writer_all(&w), bare ? none : r->msg->body);
     writer_free(&w);
