@@ -183,6 +183,7 @@ static void on_accounts_changed(void *ctx)
     sys_accounts(b->sys);
     imports_apply(b->imports, b->o->accounts);
     if (b->engine != NULL) engine_accounts_again(b->engine, false);
+    leaf_accounts_changed(b->leaf);
     listener_claims_replaced(b->listener);
     peers_report_counts(&b->peers);
 }
@@ -323,11 +324,6 @@ struct router *broker_router(struct broker *b)
 void broker_backup_completed(struct broker *b)
 {
     monitor_backup_completed(&b->monitor);
-}
-
-bool broker_has_client(const struct broker *b, uint64_t cid)
-{
-    return map_get_u64(&b->listener->by_cid, cid) != NULL;
 }
 
 struct broker_ports broker_ports(const struct broker *b)

@@ -31,8 +31,6 @@ enum broker_health broker_health(struct broker *b, char *line, size_t bytes);
 struct router *broker_router(struct broker *b);
 /* Records the time for monitoring. */
 void broker_backup_completed(struct broker *b);
-/* Returns true while the connection with this id is open. */
-bool broker_has_client(const struct broker *b, uint64_t cid);
 /* The real ports; 0: off. */
 struct broker_ports {
     int clients, http, https, websocket, leafnodes;

@@ -48,6 +48,9 @@ struct account {
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     int64_t max_leafs;        /* Accepted leaf links in the cluster; -1: unlimited. */
     bool js_behind_leaf;      /* default_js_domain leads its $JS.API over a leaf link. */
+    /* The domain of the JetStream on other servers that serves its $JS.API: a hub's, or that of
+     * the peers of a node without JetStream. "*": it is not known yet. "": there is none. */
+    char js_remote_domain[256];
     struct router_leaf *leaf; /* NULL: it has had no leaf link. */
     void *router; /* its trie */
     void *imports; /* what passes between it and others; NULL: nothing */

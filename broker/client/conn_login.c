@@ -152,7 +152,10 @@ static void conn_admit(struct conn *c, bool answer)
         return;
     }
     bool first = !c->connected;
+    if (!first) sender_login(c->sender, NULL, NULL); /* The earlier login's grants end. */
     conn_become(c, &c->auth.identity);
+    conn_subs_recheck(c);
+    if (c->state >= CONN_ENDING) return;
     if (c->state != CONN_OPEN) conn_move(c, CONN_OPEN);
     if (first) conn_first_ping(c);
     if (answer && c->verbose) conn_send(c, TEXT("+OK\r\n"));

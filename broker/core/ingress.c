@@ -2,6 +2,7 @@
 #include "broker/core/ingress.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "broker/account/subject.h"
 #include "broker/core/answers.h"
@@ -92,13 +93,9 @@ static bool is_reserved_subject(struct text subject)
            text_starts(subject, TEXT("_GR_."));
 }
 
-/* Returns the subject under which this account's JetStream executes a request that names the
- * domain, or an empty text. */
-static struct text without_domain(const struct entry *e, struct text subject, char *room)
+static const char *domain_of(const struct entry *e)
 {
-    const struct account *a = e->m.account;
-    if (!a->jetstream && a->js_domain_imported) return (struct text){0};
-    return js_domain_remove(e->in->o->domain, subject, room);
+    return js_domain_of(e->m.account, e->in->o->domain);
 }
 
 /* Checks the login's lists for a subject and its other spelling. A grant may stand in for the lists
@@ -108,26 +105,16 @@ static void check_subject(struct entry *e, struct text subject, struct reply_gra
 {
     const struct permissions *p = e->m.from->login->rights;
     char room[JS_DOMAIN_SUBJECT_BYTES];
-    struct text plain = without_domain(e, subject, room);
+    struct text plain = js_domain_remove(domain_of(e), subject, room);
     bool has_plain = plain.bytes != 0;
     if (has_plain && permissions_denies(p, plain)) refuse(e, "to", plain);
-    if (js_domain_denied(p, e->in->o->domain, subject, e->way->server)) refuse(e, "to", subject);
+    if (js_domain_denied(p, domain_of(e), subject, e->way->server)) refuse(e, "to", subject);
     if (e->refusal != NULL || permissions_publish(p, subject)) return;
     /* An import would also take the written subject to another account's JetStream. */
-    bool either = has_plain && !e->way->allows_written && !e->m.account->js_domain_imported;
+    bool either = has_plain && !e->way->allows_written && !e->m.account->js_domain_imported &&
+                  strcmp(domain_of(e), JS_DOMAIN_UNKNOWN) != 0;
     if (either && !permissions_denies(p, subject) && permissions_publish(p, plain)) return;
     if (!reply_grants_use(grants, subject, env_mono(e->in->o->env))) refuse(e, "to", subject);
-}
-
-/* Checks only the deny list, for both spellings. */
-static void check_not_denied(struct entry *e, struct text subject)
-{
-    const struct permissions *p = e->m.from->login->rights;
-    char room[JS_DOMAIN_SUBJECT_BYTES];
-    struct text plain = without_domain(e, subject, room);
-    if (permissions_denies(p, subject) || (plain.bytes != 0 && permissions_denies(p, plain)) ||
-        js_domain_denied(p, e->in->o->domain, subject, e->way->server))
-        refuse(e, "to", subject);
 }
 
 static void check_login(struct entry *e)
@@ -142,7 +129,9 @@ static void check_login(struct entry *e)
     }
     if (login->rights != NULL && !(e->way->server && text_starts(to, TEXT("_R_.")))) {
         check_subject(e, e->way->allows_written ? written : to, login->grants);
-        if (e->way->allows_written && is_mapped(e)) check_not_denied(e, to);
+        if (e->way->allows_written && is_mapped(e) &&
+            js_domain_denies_some(login->rights, domain_of(e), to, true))
+            refuse(e, "to", to);
     }
     if (!e->way->server && is_reserved_reply(e->m.reply)) refuse(e, "with Reply of", e->m.reply);
 }
@@ -236,7 +225,7 @@ static void answer_nobody(const struct entry *e)
     if (e->m.reply.bytes == 0 || !(inbound != NULL ? inbound->alone : s->no_responders)) return;
     if (e->to.bytes != 0 && in->nobody != NULL && in->nobody(in->ctx, &e->m)) return;
     const struct message answer = answers_no_responders(&e->m, room);
-    if (s->ops != NULL && s->ops->answer != NULL) s->ops->answer(s, &answer);
+    sender_answer(s, &answer);
 }
 
 void ingress_publish(const struct ingress *in,

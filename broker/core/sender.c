@@ -78,6 +78,11 @@ void sender_resume(struct sender *s)
     sender_release(s);
 }
 
+void sender_answer(struct sender *s, const struct message *m)
+{
+    if (s != NULL && s->ops != NULL && s->ops->answer != NULL) s->ops->answer(s, m);
+}
+
 void sender_stall(struct sender *s, node_id peer)
 {
     if (s != NULL && s->ops != NULL && s->ops->stall != NULL) s->ops->stall(s, peer);
@@ -89,11 +94,13 @@ void sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded
         s->ops->logged(s, bytes, window, crowded);
 }
 
+const struct permissions *sender_rights_in(const struct sender *s, const struct account *a)
+{
+    bool elsewhere = s == NULL || (s->login->account != NULL && s->login->account != a);
+    return elsewhere ? permissions_none() : s->login->rights;
+}
+
 const struct permissions *sender_rights(const struct message *m)
 {
-    if (m->from == NULL || m->imported) return permissions_none();
-    const struct sender *login = m->from->login;
-    /* A client may have logged in to another account while its message was held. */
-    bool moved = login->account != NULL && login->account != m->account;
-    return moved ? permissions_none() : login->rights;
+    return m->imported ? permissions_none() : sender_rights_in(m->from, m->account);
 }

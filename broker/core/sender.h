@@ -89,9 +89,13 @@ NODISCARD bool sender_pause(struct sender *s);
 /* Undoes one pause and releases its reference. The sender's next messages may be routed during this
  * call, so make it outside of a delivery. */
 void sender_resume(struct sender *s);
+/* Sends this node's own answer to the sender alone. It is dropped if the sender is closed. */
+void sender_answer(struct sender *s, const struct message *m);
 void sender_stall(struct sender *s, node_id peer);
 void sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded);
 
 /* Returns the rights for subjects that a message names beside its own, such as a schedule's target.
  * A message of this node itself, or of another account, may name none. */
 const struct permissions *sender_rights(const struct message *m);
+/* Returns the sender's rights in the account: none, unless it has logged in there. */
+const struct permissions *sender_rights_in(const struct sender *s, const struct account *a);

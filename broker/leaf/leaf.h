@@ -39,6 +39,8 @@ NODISCARD int leaf_open(struct leaf *l);
 int leaf_port(const struct leaf *l); /* 0: not open. */
 /* Takes over a socket that a leaf node has opened. */
 void leaf_accept(struct leaf *l, struct sock *s, bool websocket);
+/* Applies the accounts' limits and mappings, which a pushed JWT may have changed. */
+void leaf_accounts_changed(struct leaf *l);
 /* Applies changed options. Call it before listener_reload. */
 void leaf_reload(struct leaf *l);
 /* Stops accepting links. */

@@ -1,6 +1,8 @@
 /* leaf_node.c - the listener for leaf links, each account's share of the state, reload and stop. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/core/js_domain.h"
 #include "broker/leaf/leaf_impl.h"
 #include "cluster/net/tls_conf.h"
 #include "store/base/err.h"
@@ -68,7 +70,15 @@ static void account_free(struct leaf_account *la)
     free(la);
 }
 
-static void apply_accounts(struct leaf *l)
+/* A front keeps its clients' requests before its first link has named the hub's domain. */
+static void expect_domain(struct leaf *l, struct account *a)
+{
+    if (l->o->jetstream || a->js_remote_domain[0] != '\0') return;
+    if (list_empty(&leaf_account_of(l, a)->links))
+        (void)snprintf(a->js_remote_domain, sizeof a->js_remote_domain, JS_DOMAIN_UNKNOWN);
+}
+
+void leaf_accounts_changed(struct leaf *l)
 {
     const struct leaf_options *o = &l->o->leaf;
     LIST_FOREACH (struct leaf_account, la, &l->accounts, in_leaf) {
@@ -82,6 +92,14 @@ static void apply_accounts(struct leaf *l)
         if (a == NULL || a->jetstream) continue;
         leaf_account_of(l, a)->default_domain = o->default_domains[i].domain;
         a->js_behind_leaf = true;
+        if (o->default_domains[i].domain[0] == '\0') continue;
+        (void)snprintf(a->js_remote_domain, sizeof a->js_remote_domain, "%s",
+                       o->default_domains[i].domain);
+    }
+    for (size_t i = 0; i < o->remote_count; i++) {
+        const char *name = o->remotes[i].account != NULL ? o->remotes[i].account : "$G";
+        struct account *a = accounts_get(l->o->accounts, text_of(name));
+        if (a != NULL) expect_domain(l, a);
     }
 }
 
@@ -128,7 +146,7 @@ int leaf_port(const struct leaf *l)
 
 void leaf_reload(struct leaf *l)
 {
-    apply_accounts(l);
+    leaf_accounts_changed(l);
     leaf_peers_tell_urls(l);
     if (l->dialling) leaf_dial_apply(l);
 }

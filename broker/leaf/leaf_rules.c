@@ -8,6 +8,8 @@
  * form of nats-server (js_ack_fc_v2), which clients can read. */
 #include <stdio.h>
 
+#include "broker/auth/backup_right.h"
+#include "broker/core/js_domain.h"
 #include "broker/leaf/leaf_impl.h"
 #include "store/base/cipher/name_hash.h"
 
@@ -50,8 +52,20 @@ void leaf_rules_names(struct leaf_account *la)
     (void)snprintf(la->group, sizeof la->group, "_GANNET_%016llx", (unsigned long long)id);
 }
 
+/* The deny lists of this node's own users need the domain of the hub's JetStream. */
+static void learn_domain(const struct leaf_link *link)
+{
+    char *domain = link->conn->account->js_remote_domain;
+    if (!link->dialled || link->leaf->o->jetstream) return;
+    if (link->passes_js || strcmp(domain, JS_DOMAIN_UNKNOWN) == 0) {
+        (void)snprintf(domain, sizeof link->conn->account->js_remote_domain, "%s",
+                       link->passes_js ? link->domain : "");
+    }
+}
+
 void leaf_rules_link_site(struct leaf_link *link)
 {
+    learn_domain(link);
     site_of(link->site, "other", link->domain, link->cluster, link->account);
 }
 
@@ -105,7 +119,8 @@ static bool stays(const struct leaf_account *la, struct text subject)
     if (subject.bytes == 0 || subject.at[0] != '$') return false;
     return text_starts(subject, TEXT("$JS.API.")) || text_starts(subject, TEXT("$KV.")) ||
            text_starts(subject, TEXT("$OBJ.")) ||
-           (la->account->system && text_starts(subject, TEXT("$JSC.")));
+           (la->account->system &&
+            (text_starts(subject, TEXT("$JSC.")) || backup_right_covers(subject)));
 }
 
 bool leaf_rules_may_leave(const struct leaf_account *la, struct text subject)

@@ -1,6 +1,8 @@
 /* peers.c - interest rows to and from the other nodes. Their messages: peers_relay.c. */
 #include "broker/peers/peers.h"
 
+#include <stdio.h>
+
 #include "broker/account/subject.h"
 #include "broker/js/engine.h"
 #include "broker/peers/peers_relay.h"
@@ -76,6 +78,15 @@ take_leaf(struct peers *p, node_id peer, struct account *a, const struct interes
     p->leaf.row(p->leaf.links, peer, a, row);
 }
 
+/* A node without JetStream learns the domain from the subject at which the engines serve it. */
+static void take_domain(struct account *a, struct text subject)
+{
+    struct text domain = subject_token_at(subject, 1);
+    if (!subject_match(TEXT("$JS.*.API.*"), subject) || !text_ends(subject, TEXT(".>"))) return;
+    (void)snprintf(a->js_remote_domain, sizeof a->js_remote_domain, "%.*s", (int)domain.bytes,
+                   domain.at);
+}
+
 static void
 take_interest(struct peers *p, node_id peer, struct account *a, const struct interest_row *row)
 {
@@ -84,6 +95,7 @@ take_interest(struct peers *p, node_id peer, struct account *a, const struct int
     if (!permissions_subscribe(p->o->route_permissions, row->subject, (struct text){0}, NULL))
         return;
     if (p->engine != NULL && text_equal(row->queue, ROUTER_ENGINE)) return; /* It has its own. */
+    if (text_equal(row->queue, ROUTER_ENGINE)) take_domain(a, row->subject);
     p->leaf.interest(peer, a, row);
     router_peer_interest(p->ingress->router, peer, a, row->subject, row->queue, row->count);
 }

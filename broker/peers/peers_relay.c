@@ -31,7 +31,7 @@ static const struct sender_ops peer_ops; /* A peer is neither paused nor told an
 static bool needs_rights(const struct peers *p, const struct message *m)
 {
     char room[JS_DOMAIN_SUBJECT_BYTES];
-    struct text plain = js_domain_remove(p->o->domain, m->subject, room);
+    struct text plain = js_domain_remove(js_domain_of(m->account, p->o->domain), m->subject, room);
     return api_needs_rights(plain.bytes != 0 ? plain : m->subject);
 }
 

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #include "broker/auth/backup_right.h"
-#include "broker/client/conn.h"
 #include "broker/core/sender.h"
 #include "cluster/recovery/adopt.h"
 #include "cluster/recovery/file_digest.h"
@@ -41,7 +40,7 @@ struct node_backup {
     enum step step;
     struct manifest manifest; /* Its id is 0 while there is no checkpoint. */
     char client[256];         /* The reply subject of the latest request. */
-    uint64_t client_id;       /* Its connection. */
+    struct sender *sender;    /* Its connection, with a reference. */
     struct mono used;
     struct read_index read;
     log_index needed;
@@ -57,17 +56,17 @@ struct node_backup {
     int rc;
 };
 
-static void send_to(struct node_backup *b, struct text to, struct text body)
+static void send_to(struct node_backup *b, struct sender *s, struct text to, struct text body)
 {
     const struct message m = {
         .account = b->sub.account, .subject = to, .body = body, .answer = true};
-    (void)router_publish(broker_router(b->node->broker), &m);
+    sender_answer(s, &m);
 }
 
 /* Another user's wildcard subscription must not keep the checkpoint open. */
 static bool client_listens(struct node_backup *b)
 {
-    return broker_has_client(b->node->broker, b->client_id) &&
+    return sender_conn(b->sender) != NULL &&
            router_heard(broker_router(b->node->broker), b->sub.account, text_of(b->client));
 }
 
@@ -143,7 +142,7 @@ static void fail(struct node_backup *b, int rc)
     (void)snprintf(text, sizeof text, "-the node cannot make or read its checkpoint: %s",
                    err_text(rc));
     b->step = STEP_NONE;
-    send_to(b, text_of(b->client), text_of(text));
+    send_to(b, b->sender, text_of(b->client), text_of(text));
 }
 
 static void reply_done(struct env_job *job)
@@ -153,10 +152,10 @@ static void reply_done(struct env_job *job)
     b->result = (struct writer){0};
     b->step = STEP_NONE;
     if (b->rc == 0) {
-        send_to(b, text_of(b->client), writer_all(&result));
+        send_to(b, b->sender, text_of(b->client), writer_all(&result));
     } else if (b->rc == E_KEY) {
         send_to(
-            b, text_of(b->client),
+            b, b->sender, text_of(b->client),
             TEXT("-the node still has unencrypted files; try again when it has rewritten them"));
     } else {
         fail(b, b->rc);
@@ -257,13 +256,14 @@ static const char *open_checkpoint(struct node_backup *b)
     return NULL;
 }
 
-static const char *serve_file(struct node_backup *b, struct text body, bool read)
+static const char *serve_file(struct node_backup *b, const struct message *m, bool read)
 {
-    struct reader r = reader_of(body.at, body.bytes);
+    struct reader r = reader_of(m->body.at, m->body.bytes);
     uint64_t id = reader_u64(&r);
     uint32_t number = reader_u32(&r);
     if (b->step != STEP_NONE) return "-" NODE_BACKUP_BUSY;
     if (id == 0 || id != b->manifest.at.id) return "-the node has deleted this checkpoint";
+    if (m->from != b->sender) return "-another connection has opened this checkpoint";
     b->offset = read ? reader_u64(&r) : 0;
     b->bytes = read ? reader_u32(&r) : 0;
     if (r.bad || number >= b->manifest.count) return "-malformed request";
@@ -282,10 +282,8 @@ static const char *serve(struct node_backup *b, const struct message *m)
     if (b->node->o.broker.backup_restricted && !text_starts(m->reply, TEXT(BACKUP_RIGHT_INBOX)))
         return "-other users could read the reply; use `gannet backup` of version 0.3.0 or later";
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "OPEN"))) return open_checkpoint(b);
-    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "READ")))
-        return serve_file(b, m->body, true);
-    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DIGEST")))
-        return serve_file(b, m->body, false);
+    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "READ"))) return serve_file(b, m, true);
+    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DIGEST"))) return serve_file(b, m, false);
     if (!text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DONE"))) return "-unknown request";
     broker_backup_completed(b->node->broker);
     return "+";
@@ -294,14 +292,16 @@ static const char *serve(struct node_backup *b, const struct message *m)
 static bool on_request(struct sub *sub, const struct message *m)
 {
     struct node_backup *b = CONTAINER_OF(sub, struct node_backup, sub);
-    if (m->reply.bytes == 0 || !sender_is_local(m->from) || m->imported) return false;
+    bool from_client = m->from != NULL && m->from->kind == SENDER_CLIENT && !m->imported;
+    if (m->reply.bytes == 0 || !from_client) return false;
     const char *reply = serve(b, m);
     if (reply != NULL) {
-        send_to(b, m->reply, text_of(reply));
+        send_to(b, m->from, m->reply, text_of(reply));
         return true;
     }
     (void)snprintf(b->client, sizeof b->client, "%.*s", (int)m->reply.bytes, m->reply.at);
-    b->client_id = m->from->id;
+    sender_release(b->sender);
+    b->sender = sender_ref(m->from);
     b->used = env_mono(b->env);
     return true;
 }
@@ -342,5 +342,6 @@ void node_backup_free(struct node_backup *b)
     if (b->worker != NULL) adopt_remove_checkpoint(b->env, b->dir);
     manifest_free(&b->manifest);
     writer_free(&b->result);
+    sender_release(b->sender);
     free(b);
 }

@@ -1,6 +1,7 @@
 /* node_backup.h - serves a checkpoint of this node's store to `gannet backup`.
  *
  * Only clients of the system account on this node reach the service, at $SYS.REQ.BACKUP.<request>.
+ * A reply goes only to the connection that asked, and only that one can read its checkpoint.
  * A reply is '+' and the result, or '-' and an error text. Numbers are little-endian.
  *
  *   request  body                                     result

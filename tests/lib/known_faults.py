@@ -5,24 +5,8 @@ fault also deletes its row. A name is the test's function with its parameters, a
 """
 
 FAULTS: dict[str, list[str]] = {
-    "A deny rule does not cover the same request under the hub's domain, unless the client is at the hub.": [
-        "test_a_denied_request_is_not_carried_out[front-domain]",
-        "test_a_denied_key_is_not_written[front-domain]",
-        "test_a_denied_request_is_not_carried_out[leaf-plain]",
-        "test_a_denied_request_is_not_carried_out[leaf-domain]",
-        "test_a_denied_key_is_not_written[leaf-plain]",
-        "test_a_denied_key_is_not_written[leaf-domain]",
-    ],
-    "A node without JetStream does not know its cluster's domain, so a deny rule misses requests under it.": [
-        "test_a_denied_request_is_not_carried_out[no_jetstream-domain]",
-        "test_a_denied_key_is_not_written[no_jetstream-domain]",
-    ],
-    "An importer's deny rule does not cover the same request under the server's domain.": [
-        "test_a_denied_request_is_not_carried_out[import-domain]",
-    ],
-    "An imported request skips the exporter's mappings, also that of keys under the domain.": [
-        "test_a_mapping_applies_once[import]",
-        "test_a_denied_key_is_not_written[import-domain]",
+    "A node without JetStream does not send its client's rights with a stream's config.": [
+        "test_a_stream_republishes_only_where_its_creator_is_not_denied[no_jetstream]",
     ],
     "The hub adds up the subscriptions of a front's clients, and closes the link at the limit of one connection.": [
         "test_the_limit_of_subscriptions_counts_for_each_connection[front]",

@@ -7,6 +7,7 @@
 #include "broker/js/api/pedantic.h"
 #include "broker/js/api/stream_request.h"
 #include "broker/js/common/disk_room.h"
+#include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
 #include "store/base/json_in.h"
 #include "store/base/subject_match.h"
@@ -123,6 +124,8 @@ stream_put_parsed(struct api_call *c, enum command_type type, struct stream_conf
     stream_request_normalize(config, s, state_level(c->engine->o.state));
     code = stream_admit(c, config);
     if (code != 0) return code;
+    if (republish_right_denied(c->account, c->from, config, s))
+        return api_refuse(c, JS_STREAM_INVALID_CONFIG, REPUBLISH_RIGHT_DENIED);
     if (type == COMMAND_STREAM_UPDATE) {
         if (s == NULL) return JS_STREAM_NOT_FOUND;
         /* Sparse updates are common: no number of replicas means the one it has, not one. */

@@ -24,6 +24,7 @@
 #include "broker/js/codec/restore_sources.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/disk_room.h"
+#include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/backup.h"
@@ -616,6 +617,9 @@ int api_stream_restore(struct api_call *c)
         .config = b.config,
         .level = stream_rules_level(&config)};
     int code = restore_refusal(c, &b, config.name);
+    if (code == 0 && b.account.bytes == 0 &&
+        republish_right_denied(c->account, c->from, &config, NULL))
+        code = api_refuse(c, JS_STREAM_INVALID_CONFIG, REPUBLISH_RIGHT_DENIED);
     const struct stream *s = state_stream(c->engine->o.state, command.account, c->tokens[0]);
     /* An unfinished stream is continued if it can be. Otherwise the restore starts over. */
     bool resumes = b.resume != 0 && s != NULL && s->created_ns == b.resume &&

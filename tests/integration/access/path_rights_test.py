@@ -53,7 +53,46 @@ def test_a_denied_request_is_not_carried_out(path, prefix):
 def test_a_denied_key_is_not_written(path, prefix):
     client, owner = prepared(path, permissions='publish { deny: "$KV.b.secret" }')
     send(client, prefix + "$KV.b.secret")
+    if path.differs("unknown-rights"):
+        prefix = ""  # An import of the API gives no right to write keys.
     assert client.js_pub(prefix + "$KV.b.open")["seq"] == 1 and messages(owner) == 1
+
+
+@pytest.mark.parametrize("prefix", PREFIXES, ids=["plain", "domain"])
+def test_a_deny_that_names_the_domain_covers_the_request_without_it(path, prefix):
+    path.env.only_gannet()
+    client, owner = prepared(path, permissions='publish { deny: "$JS.hub.API.STREAM.DELETE.*" }')
+    send(client, prefix + "STREAM.DELETE.S")
+    assert messages(owner) == 0
+
+
+def test_a_mapping_is_no_way_around_a_deny(path):
+    path.env.only_gannet()
+    client, owner = prepared(path, permissions='publish { deny: "s.secret" }', more='mappings { "s.a": "s.secret" }')
+    send(client, "s.a")
+    assert messages(owner) == path.differs("unknown-rights")
+
+
+def test_a_stream_republishes_only_where_its_creator_is_not_denied(path):
+    path.env.only_gannet()
+    client, owner = prepared(path, permissions='publish { deny: "$KV.b.secret" }')
+
+    def put(verb, dest):
+        config = {"name": "R", "subjects": ["r.*"], "republish": {"src": "r.*", "dest": dest}}
+        return client.api(f"STREAM.{verb}.R", config)
+
+    if path.differs("unknown-rights"):
+        assert put("CREATE", "$KV.b.$1")
+        return
+    for dest in "$KV.b.$1", "$JS.hub.API.$KV.b.$1":
+        fails(10052, put, "CREATE", dest)
+    assert put("CREATE", "out.$1")
+    fails(10052, put, "UPDATE", "$KV.b.$1")
+    config = owner.api("STREAM.INFO.R")["config"] | {"republish": {"src": "r.*", "dest": "$KV.b.$1"}}
+    owner.api("STREAM.UPDATE.R", config)
+    assert client.api("STREAM.UPDATE.R", config | {"max_msgs": 5})["config"]["max_msgs"] == 5
+    owner.api("STREAM.DELETE.R")
+    fails(10052, client.api, "STREAM.RESTORE.R", {"config": config, "state": {}})
 
 
 def test_a_reload_takes_a_right_away(path):
@@ -96,6 +135,8 @@ def test_dead_letters_go_only_where_the_consumer_s_creator_may_publish(path):
     with pytest.raises(natsraw.ApiError):
         client.api("CONSUMER.CREATE.S.c", consumer_body("c", metadata={"gannet.dead_letter": "n"}))
     assert owner.api("CONSUMER.NAMES.S")["total"] == 0
+    if not path.differs("unknown-rights"):
+        assert client.api("CONSUMER.CREATE.S.c", consumer_body("c", metadata={"gannet.dead_letter": "t"}))
 
 
 def test_a_mapping_applies_once(path):

@@ -6,9 +6,10 @@ from pathlib import Path
 import pytest
 
 import backups
+import leaves
 import natsraw
 import planted
-from servers import eventually
+from servers import eventually, free_port
 
 MANUAL = Path(__file__).parents[3] / "deploy/docs/backup.md"
 RESTRICTED = "backup_users: [admin]\n"
@@ -64,7 +65,7 @@ def test_backup_users_alone_back_up_restore_and_see_the_data(env, node):
         return backups.tool(env, name, "--server", backups.url(node, user), "--dir", env.folder + folder, status=status)
 
     tool("backup", "other", "/open")
-    assert seen() and "backup_unrestricted" in node.conditions()
+    assert not seen() and "backup_unrestricted" in node.conditions()
 
     node.reload(config(RESTRICTED))
     assert "backup_unrestricted" not in node.conditions()
@@ -82,6 +83,31 @@ def test_backup_users_alone_back_up_restore_and_see_the_data(env, node):
     assert b"other users could read" in answer.data
     node.reload(config("backup_users: []\n"))
     tool("backup", "admin", "/backup", status=1)
+
+
+def test_only_the_connection_that_opened_a_checkpoint_reads_it(node):
+    admin, other = node.login("admin", "admin"), node.login("other", "other")
+    manifest = admin.request("$SYS.REQ.BACKUP.OPEN", timeout=20).data
+    first_file = manifest[9:17] + bytes(4)  # The checkpoint's id, and the number of the file.
+    assert b"another connection" in other.request("$SYS.REQ.BACKUP.DIGEST", first_file).data
+    assert admin.request("$SYS.REQ.BACKUP.DIGEST", first_file).data[:1] == b"+"
+
+
+def test_neither_a_backup_nor_a_restore_crosses_a_link_of_the_system_account(env, node):
+    port, secret = free_port(), planted.text()
+    hub = leaves.start(env, "hub", config().replace("here", "there") + "\n" + leaves.listens(port))
+    node.reload(config() + "\n" + leaves.dials(port, 'account: "$SYS"', "other:other"))
+    leaves.wait_links(hub)
+    owner, admin, far = backups.login(node), node.login("admin", "admin"), hub.login("other", "other")
+    owner.js_pub("S", secret)
+    everything = far.sub(">")
+    leaves.reach(admin, far)
+    where = "--server", backups.url(node, "admin"), "--dir", env.folder + "/backup"
+    backups.tool(env, "backup", *where)
+    owner.api("STREAM.DELETE.S")
+    backups.tool(env, "restore", *where)
+    leaves.reach(admin, far)
+    assert not [m for m in everything.msgs if secret[4:20].encode() in m.data or "REQ.BACKUP" in m.subject]
 
 
 def test_a_reply_subject_does_not_give_the_right(node):

@@ -1,0 +1,28 @@
+/* republish_right.c - see republish_right.h. */
+#include "broker/js/common/republish_right.h"
+
+#include "broker/core/js_domain.h"
+#include "broker/core/sender.h"
+#include "store/state/config/transform.h"
+
+static bool has_already(const struct stream *s, const struct stream_republish *r)
+{
+    if (s == NULL || s->config.republish_count == 0) return false;
+    return text_equal(s->config.republish->src, r->src) &&
+           text_equal(s->config.republish->dest, r->dest);
+}
+
+bool republish_right_denied(const struct js_account *ja,
+                            const struct sender *from,
+                            const struct stream_config *config,
+                            const struct stream *existing)
+{
+    const struct stream_republish *r = config->republish;
+    const struct permissions *rights = sender_rights_in(from, ja->account);
+    const char *domain = ja->engine->o.domain;
+    if (rights == NULL || config->republish_count == 0 || has_already(existing, r)) return false;
+    struct transform *t = transform_of(r->src, r->dest);
+    bool denied = t != NULL && js_domain_denies_some(rights, domain, transform_cover(t), false);
+    transform_free(t);
+    return denied;
+}
