@@ -59,7 +59,8 @@ set_source_files_properties(${cxx_sources} PROPERTIES COMPILE_OPTIONS "-DNDEBUG;
 gannet_room(room_state store/state LINK room_store)
 gannet_room(room_raft raft LINK room_base lib::raft lib::lz4)
 gannet_room(room_cluster cluster LINK room_raft room_state OpenSSL::SSL)
-gannet_room(room_broker broker LINK room_cluster room_store room_state lib::crypt lib::http_parser lib::sodium OpenSSL::Crypto)
+gannet_room(room_broker broker LINK room_cluster room_store room_state lib::crypt lib::http_parser lib::sodium
+  lib::event_openssl lib::event OpenSSL::Crypto)
 include(broker/monitor/page.cmake OPTIONAL)
 gannet_room(room_cmd cmd EXCEPT "main\\.c" LINK room_broker lib::yaml)
 

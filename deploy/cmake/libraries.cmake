@@ -34,6 +34,8 @@ endfunction()
 
 gannet_library(crypt) # Part of every base system, and its licence (LGPL) has no exception for static linking.
 gannet_library(http_parser ARCHIVE libhttp_parser.a)
+gannet_library(event ARCHIVE libevent.a)
+gannet_library(event_openssl ARCHIVE libevent_openssl.a NEEDS lib::event OpenSSL::SSL)
 gannet_library(jansson ARCHIVE libjansson.a)
 gannet_library(jemalloc ARCHIVE libjemalloc_pic.a NEEDS -l:libstdc++.a m)
 gannet_library(lz4 ARCHIVE liblz4.a)

@@ -28,6 +28,8 @@ from configured import Operator, sign_claims
 SUBJECT = "$SYS.REQ.USER.AUTH"
 FULL = "{ type: full, allow_delete: true }"
 JETSTREAM = "jetstream { store_dir: STORE }"
+ALGORITHMS = [*(f"{family}{bits}" for family in ("RS", "PS", "ES") for bits in (256, 384, 512)), "EdDSA"]
+CURVES = {"ES256": ec.SECP256R1(), "ES384": ec.SECP384R1(), "ES512": ec.SECP521R1()}
 Json = dict[str, Any]
 
 
@@ -133,36 +135,38 @@ class Service:
 
 
 class SigningKey:
-    """An issuer's key for RS256, ES256 or EdDSA."""
+    """An issuer's key for one of ALGORITHMS."""
 
     def __init__(self, algorithm: str = "ES256", kid: str = "one", bits: int = 2048) -> None:
         self.algorithm, self.kid = algorithm, kid
-        make = {
-            "RS256": lambda: rsa.generate_private_key(65537, bits),
-            "ES256": lambda: ec.generate_private_key(ec.SECP256R1()),
-            "EdDSA": ed25519.Ed25519PrivateKey.generate,
-        }
-        self.private = make[algorithm]()
+        if algorithm == "EdDSA":
+            self.private = ed25519.Ed25519PrivateKey.generate()
+        elif algorithm in CURVES:
+            self.private = ec.generate_private_key(CURVES[algorithm])
+        else:
+            self.private = rsa.generate_private_key(65537, bits)
 
     def jwk(self) -> Json:
         public = self.private.public_key()
         if self.algorithm == "EdDSA":
             raw = public.public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
             return {"kid": self.kid, "kty": "OKP", "crv": "Ed25519", "x": nkeys.url64(raw)}
-        numbers = public.public_numbers()
-        if self.algorithm == "ES256":
-            x, y = (nkeys.url64(n.to_bytes(32, "big")) for n in (numbers.x, numbers.y))
-            return {"kid": self.kid, "kty": "EC", "crv": "P-256", "x": x, "y": y}
-        modulus = nkeys.url64(numbers.n.to_bytes(public.key_size // 8, "big"))
+        numbers, size = public.public_numbers(), (public.key_size + 7) // 8
+        if self.algorithm in CURVES:
+            x, y = (nkeys.url64(n.to_bytes(size, "big")) for n in (numbers.x, numbers.y))
+            return {"kid": self.kid, "kty": "EC", "crv": f"P-{public.key_size}", "x": x, "y": y}
+        modulus = nkeys.url64(numbers.n.to_bytes(size, "big"))
         return {"kid": self.kid, "kty": "RSA", "use": "sig", "n": modulus, "e": "AQAB"}
 
     def sign(self, message: bytes) -> bytes:
         if self.algorithm == "EdDSA":
             return self.private.sign(message)
-        if self.algorithm == "RS256":
-            return self.private.sign(message, padding.PKCS1v15(), hashes.SHA256())
-        pair = utils.decode_dss_signature(self.private.sign(message, ec.ECDSA(hashes.SHA256())))
-        return b"".join(n.to_bytes(32, "big") for n in pair)
+        digest = getattr(hashes, f"SHA{self.algorithm[2:]}")()
+        if self.algorithm in CURVES:
+            pair = utils.decode_dss_signature(self.private.sign(message, ec.ECDSA(digest)))
+            return b"".join(n.to_bytes((self.private.key_size + 7) // 8, "big") for n in pair)
+        pss = padding.PSS(padding.MGF1(digest), digest.digest_size)
+        return self.private.sign(message, pss if self.algorithm[0] == "P" else padding.PKCS1v15(), digest)
 
     def token(
         self, iss: str, header: Json | None = None, sign: Callable[[bytes], bytes] | None = None, **claims: Any
@@ -191,13 +195,24 @@ class Issuer(contextlib.AbstractContextManager):
                 issuer.requests.append((self.path, self.headers["Authorization"]))
                 issuer.answers.wait(30)
                 body = issuer.pages.get(self.path)
+                if issuer.behind_proxy:
+                    self.answer_as_a_proxy(body.encode())
+                    return
                 self.send_response(404 if body is None else 200)
                 self.end_headers()
                 self.wfile.write((body or "").encode())
 
+            def answer_as_a_proxy(self, body: bytes) -> None:
+                if self.request_version != "HTTP/1.1":
+                    self.wfile.write(b"HTTP/1.1 426 Upgrade Required\r\nContent-Length: 0\r\n\r\n")
+                    return
+                chunks = b"".join(b"%x\r\n%s\r\n" % (len(part), part) for part in (body[:9], body[9:], b""))
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks)
+
             def log_message(self, *_: Any) -> None:
                 pass
 
+        self.behind_proxy = False  # Whether it refuses HTTP/1.0 and answers in chunks.
         self.authority = certs.Authority(folder)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*self.authority.make("issuer", names))

@@ -67,6 +67,9 @@ static void read_done(struct env_job *job)
         LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot read the keys of issuer %s, and %s: %s", s->o.issuer,
                  s->keys == NULL ? "its tokens are refused" : "the known ones stay in use", s->why);
     if (good && (s->failing || first)) LOG(INF, "Read the keys of issuer %s", s->o.issuer);
+    if (good && jws_keys_count(s->keys) == 0)
+        LOG_CODE(WRN, LOG_ISSUER_KEYS, "Issuer %s has no usable key, so its tokens are refused",
+                 s->o.issuer);
     arena_free(&s->scratch);
     s->reading = false;
     s->failing = !good;

@@ -18,11 +18,31 @@ static const json_t *claim_find(const json_t *claims, const char *name)
     return claims;
 }
 
+static bool text_matches(struct text have, struct text wanted, bool prefix)
+{
+    return have.at != NULL && (prefix ? text_starts(have, wanted) : text_equal(have, wanted));
+}
+
 static bool value_matches(const json_t *value, struct text wanted, bool prefix)
 {
+    char number[32];
     struct text have = text_of(json_string_value(value));
     if (json_is_boolean(value)) have = text_of(json_is_true(value) ? "true" : "false");
-    return have.at != NULL && (prefix ? text_starts(have, wanted) : text_equal(have, wanted));
+    if (json_is_integer(value))
+        (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
+    if (json_is_real(value)) (void)snprintf(number, sizeof number, "%.15g", json_real_value(value));
+    return text_matches(json_is_number(value) ? text_of(number) : have, wanted, prefix);
+}
+
+/* A scope is a list of words in one string (RFC 8693, 4.2). Microsoft Entra names it `scp`. */
+static bool scope_matches(const char *name, const json_t *claim, struct text wanted, bool prefix)
+{
+    if (strcmp(name, "scope") != 0 && strcmp(name, "scp") != 0) return false;
+    for (struct text rest = text_of(json_string_value(claim)); rest.at != NULL;) {
+        struct text word = text_cut(&rest, ' ');
+        if (word.bytes != 0 && text_matches(word, wanted, prefix)) return true;
+    }
+    return false;
 }
 
 /* A claim that is a list matches if one of its values does. */
@@ -41,7 +61,8 @@ static bool condition_holds(const struct issuer_condition *c, const json_t *clai
         struct text wanted = text_of(c->values[i]);
         bool prefix = text_ends(wanted, TEXT("*"));
         wanted.bytes -= prefix;
-        if (claim_matches(claim, wanted, prefix)) return true;
+        if (claim_matches(claim, wanted, prefix) || scope_matches(c->claim, claim, wanted, prefix))
+            return true;
     }
     return false;
 }

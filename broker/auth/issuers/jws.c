@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
+#include <openssl/rsa.h>
 #include <stdlib.h>
 
 #include "store/base/base64.h"
@@ -12,11 +13,17 @@
 
 #define RSA_BITS_MIN 2048
 #define NUMBER_BYTES_MAX 1024 /* Of a modulus or a signature: RSA with 8,192 bits. */
-#define CURVE_BYTES 32
+#define COORDINATE_BYTES_MAX 66
 
+struct algorithm {
+    const char *name, *key_type, *curve, *digest;
+    size_t coordinate_bytes;
+    bool pss;
+    EVP_PKEY *(*decode)(const struct algorithm *a, const json_t *jwk);
+};
 struct jws_key {
-    const char *algorithm;
-    char *id; /* "": the key has none. */
+    unsigned algorithms; /* One bit for each row of the table that this key verifies. */
+    char *id;            /* "": the key has none. */
     EVP_PKEY *key;
 };
 struct jws_keys {
@@ -83,8 +90,9 @@ static BIGNUM *number_of(const json_t *jwk, const char *name)
     return BN_bin2bn(raw, (int)bytes, NULL);
 }
 
-static EVP_PKEY *rsa_key(const json_t *jwk)
+static EVP_PKEY *rsa_key(const struct algorithm *a, const json_t *jwk)
 {
+    (void)a;
     BIGNUM *n = number_of(jwk, "n"), *e = number_of(jwk, "e");
     OSSL_PARAM_BLD *build = OSSL_PARAM_BLD_new();
     bool good = n != NULL && e != NULL && build != NULL && BN_num_bits(n) >= RSA_BITS_MIN &&
@@ -100,39 +108,52 @@ static EVP_PKEY *rsa_key(const json_t *jwk)
     return key;
 }
 
-static bool coordinate_of(const json_t *jwk, const char *name, uint8_t *out)
+static bool coordinate_of(const json_t *jwk, const char *name, uint8_t *out, size_t wanted)
 {
     size_t bytes;
-    return base64_decode(jws_string(jwk, name), out, CURVE_BYTES, &bytes) && bytes == CURVE_BYTES;
+    return base64_decode(jws_string(jwk, name), out, wanted, &bytes) && bytes == wanted;
 }
 
-static EVP_PKEY *p256_key(const json_t *jwk)
+static EVP_PKEY *ec_key(const struct algorithm *a, const json_t *jwk)
 {
-    char group[] = "P-256";
-    uint8_t point[1 + 2 * CURVE_BYTES] = {POINT_CONVERSION_UNCOMPRESSED};
-    OSSL_PARAM params[] = {
-        OSSL_PARAM_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME, group, sizeof group - 1),
-        OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point, sizeof point), OSSL_PARAM_END};
-    if (!coordinate_of(jwk, "x", point + 1) || !coordinate_of(jwk, "y", point + 1 + CURVE_BYTES))
+    size_t bytes = a->coordinate_bytes;
+    uint8_t point[1 + 2 * COORDINATE_BYTES_MAX] = {POINT_CONVERSION_UNCOMPRESSED};
+    OSSL_PARAM params[] = {OSSL_PARAM_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME,
+                                                  (char *)(uintptr_t)a->curve, strlen(a->curve)),
+                           OSSL_PARAM_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * bytes),
+                           OSSL_PARAM_END};
+    if (!coordinate_of(jwk, "x", point + 1, bytes) ||
+        !coordinate_of(jwk, "y", point + 1 + bytes, bytes))
         return NULL;
     return key_from("EC", params);
 }
 
-static EVP_PKEY *ed25519_key(const json_t *jwk)
+static EVP_PKEY *ed25519_key(const struct algorithm *a, const json_t *jwk)
 {
-    uint8_t x[CURVE_BYTES];
-    if (!coordinate_of(jwk, "x", x)) return NULL;
-    return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x, sizeof x);
+    uint8_t x[COORDINATE_BYTES_MAX];
+    if (!coordinate_of(jwk, "x", x, a->coordinate_bytes)) return NULL;
+    return EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x, a->coordinate_bytes);
 }
 
-static const struct key_kind {
-    const char *type, *curve, *algorithm;
-    EVP_PKEY *(*decode)(const json_t *jwk);
-} kinds[] = {
-    {"RSA", "", "RS256", rsa_key},
-    {"EC", "P-256", "ES256", p256_key},
-    {"OKP", "Ed25519", "EdDSA", ed25519_key},
+/* clang-format off */
+static const struct algorithm algorithms[] = {
+    {"RS256", "RSA", "",        "SHA256", 0,  false, rsa_key},
+    {"RS384", "RSA", "",        "SHA384", 0,  false, rsa_key},
+    {"RS512", "RSA", "",        "SHA512", 0,  false, rsa_key},
+    {"PS256", "RSA", "",        "SHA256", 0,  true,  rsa_key},
+    {"PS384", "RSA", "",        "SHA384", 0,  true,  rsa_key},
+    {"PS512", "RSA", "",        "SHA512", 0,  true,  rsa_key},
+    {"ES256", "EC",  "P-256",   "SHA256", 32, false, ec_key},
+    {"ES384", "EC",  "P-384",   "SHA384", 48, false, ec_key},
+    {"ES512", "EC",  "P-521",   "SHA512", 66, false, ec_key},
+    {"EdDSA", "OKP", "Ed25519", NULL,     32, false, ed25519_key},
 };
+/* clang-format on */
+
+static unsigned bit_of(const struct algorithm *a)
+{
+    return 1U << (a - algorithms);
+}
 
 static bool absent_or(const json_t *jwk, const char *name, const char *value)
 {
@@ -141,30 +162,37 @@ static bool absent_or(const json_t *jwk, const char *name, const char *value)
 
 static void add_key(struct jws_keys *keys, const json_t *jwk)
 {
-    for (const struct key_kind *k = kinds; k < ARRAY_END(kinds); k++) {
-        if (!text_equal(jws_string(jwk, "kty"), text_of(k->type)) ||
-            !text_equal(jws_string(jwk, "crv"), text_of(k->curve)) ||
-            !absent_or(jwk, "alg", k->algorithm) || !absent_or(jwk, "use", "sig"))
+    struct jws_key key = {0};
+    for (const struct algorithm *a = algorithms; a < ARRAY_END(algorithms); a++) {
+        if (!text_equal(jws_string(jwk, "kty"), text_of(a->key_type)) ||
+            !text_equal(jws_string(jwk, "crv"), text_of(a->curve)) ||
+            !absent_or(jwk, "alg", a->name) || !absent_or(jwk, "use", "sig"))
             continue;
-        EVP_PKEY *key = k->decode(jwk);
-        if (key == NULL) return;
-        keys->at[keys->count++] = (struct jws_key){
-            .algorithm = k->algorithm, .id = text_dup(jws_string(jwk, "kid")), .key = key};
+        if (key.algorithms == 0) key.key = a->decode(a, jwk);
+        key.algorithms |= bit_of(a);
     }
+    if (key.key == NULL) return;
+    key.id = text_dup(jws_string(jwk, "kid"));
+    keys->at[keys->count++] = key;
 }
 
 struct jws_keys *jws_keys_new(struct text json)
 {
-    struct jws_keys *keys = check_alloc(sizeof *keys);
     json_t *root = json_loadb(json.at, json.bytes, 0, NULL);
     const json_t *list = json_object_get(root, "keys");
-    for (size_t i = 0; i < json_array_size(list) && keys->count < JWS_KEYS_MAX; i++)
+    /* Go's encoder writes an empty list as null. */
+    struct jws_keys *keys =
+        json_is_array(list) || json_is_null(list) ? check_alloc(sizeof *keys) : NULL;
+    for (size_t i = 0; keys != NULL && i < json_array_size(list) && keys->count < JWS_KEYS_MAX; i++)
         add_key(keys, json_array_get(list, i));
     json_decref(root);
     ERR_clear_error();
-    if (keys->count != 0) return keys;
-    free(keys);
-    return NULL;
+    return keys;
+}
+
+size_t jws_keys_count(const struct jws_keys *keys)
+{
+    return keys->count;
 }
 
 void jws_keys_free(struct jws_keys *keys)
@@ -180,27 +208,35 @@ void jws_keys_free(struct jws_keys *keys)
 
 /* A token has the two numbers of an ECDSA signature side by side, and OpenSSL wants DER. Converts
  * in place, and returns the new size, or 0. */
-static size_t ecdsa_to_der(uint8_t *signature, size_t bytes)
+static size_t ecdsa_to_der(uint8_t *signature, size_t bytes, size_t half)
 {
-    if (bytes != 2 * (size_t)CURVE_BYTES) return 0;
+    if (bytes != 2 * half) return 0;
     ECDSA_SIG *pair = ECDSA_SIG_new();
-    BIGNUM *r = BN_bin2bn(signature, CURVE_BYTES, NULL);
-    BIGNUM *s = BN_bin2bn(signature + CURVE_BYTES, CURVE_BYTES, NULL);
+    BIGNUM *r = BN_bin2bn(signature, (int)half, NULL);
+    BIGNUM *s = BN_bin2bn(signature + half, (int)half, NULL);
     if (pair == NULL || ECDSA_SIG_set0(pair, r, s) != 1) FATAL(EXIT_MEMORY, "out of memory");
     int der_bytes = i2d_ECDSA_SIG(pair, &signature);
     ECDSA_SIG_free(pair);
     return der_bytes < 0 ? 0 : (size_t)der_bytes;
 }
 
-static bool signature_good(const struct jws *t, EVP_PKEY *key)
+static bool use_pss(EVP_PKEY_CTX *ctx)
+{
+    return EVP_PKEY_CTX_set_rsa_padding(ctx, RSA_PKCS1_PSS_PADDING) == 1 &&
+           EVP_PKEY_CTX_set_rsa_pss_saltlen(ctx, RSA_PSS_SALTLEN_AUTO) == 1;
+}
+
+static bool signature_good(const struct jws *t, const struct algorithm *a, EVP_PKEY *key)
 {
     uint8_t signature[NUMBER_BYTES_MAX];
     size_t bytes;
     if (!base64_decode(t->signature, signature, sizeof signature, &bytes)) return false;
-    if (EVP_PKEY_is_a(key, "EC")) bytes = ecdsa_to_der(signature, bytes);
-    const EVP_MD *digest = EVP_PKEY_is_a(key, "ED25519") ? NULL : EVP_sha256();
+    if (a->decode == ec_key) bytes = ecdsa_to_der(signature, bytes, a->coordinate_bytes);
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
-    bool good = ctx != NULL && EVP_DigestVerifyInit(ctx, NULL, digest, NULL, key) == 1 &&
+    EVP_PKEY_CTX *key_ctx = NULL;
+    bool good = ctx != NULL &&
+                EVP_DigestVerifyInit_ex(ctx, &key_ctx, a->digest, NULL, NULL, key, NULL) == 1 &&
+                (!a->pss || use_pss(key_ctx)) &&
                 EVP_DigestVerify(ctx, signature, bytes, (const uint8_t *)t->covered.at,
                                  t->covered.bytes) == 1;
     EVP_MD_CTX_free(ctx);
@@ -210,17 +246,17 @@ static bool signature_good(const struct jws *t, EVP_PKEY *key)
 
 enum jws_result jws_verify(const struct jws *t, const struct jws_keys *keys)
 {
-    struct text id = jws_string(t->header, "kid"), algorithm = jws_string(t->header, "alg");
-    bool supported = false, known = false;
-    for (const struct key_kind *k = kinds; k < ARRAY_END(kinds); k++)
-        supported = supported || text_equal(algorithm, text_of(k->algorithm));
+    struct text id = jws_string(t->header, "kid"), name = jws_string(t->header, "alg");
+    const struct algorithm *a = algorithms;
+    while (a < ARRAY_END(algorithms) && !text_equal(name, text_of(a->name)))
+        a++;
     /* `crit` names extensions that a verifier must understand. */
-    if (!supported || json_object_get(t->header, "crit") != NULL) return JWS_BAD;
+    if (a == ARRAY_END(algorithms) || json_object_get(t->header, "crit") != NULL) return JWS_BAD;
+    bool known = false;
     for (size_t i = 0; keys != NULL && i < keys->count; i++) {
         const struct jws_key *k = &keys->at[i];
         if (id.bytes != 0 && k->id[0] != '\0' && !text_equal(id, text_of(k->id))) continue;
-        if (text_equal(algorithm, text_of(k->algorithm)) && signature_good(t, k->key))
-            return JWS_GOOD;
+        if ((k->algorithms & bit_of(a)) != 0 && signature_good(t, a, k->key)) return JWS_GOOD;
         known = known || (id.bytes != 0 && k->id[0] != '\0');
     }
     return known ? JWS_BAD : JWS_UNKNOWN_KEY;

@@ -1,7 +1,7 @@
 /* jws.h - signed tokens of OpenID Connect, and the key sets that verify them.
  *
- * The key decides the algorithm: RS256 for RSA, ES256 for P-256 and EdDSA for Ed25519. A token's
- * header only selects among the keys; addresses and keys in it are ignored.
+ * A key's type and curve, and its `alg` if it has one, decide which algorithms it verifies. A
+ * token's header only selects among these; addresses and keys in it are ignored.
  * Source: RFC 7515, 7517, 7518, 7519 and 8037. Thread: any. */
 #pragma once
 
@@ -26,8 +26,10 @@ void jws_close(struct jws *t);
 /* Returns a member of an object if it is a string, or else an empty text. */
 struct text jws_string(const json_t *object, const char *name);
 
-/* Decodes a JWK set, and skips the keys that it cannot use. Returns NULL if none is left. */
+/* Decodes a JWK set, and skips the keys that it cannot use. Returns NULL if the text is no JWK set.
+ * A set without keys is valid: its issuer has withdrawn all of them. */
 struct jws_keys *jws_keys_new(struct text json);
+size_t jws_keys_count(const struct jws_keys *keys);
 /* Accepts NULL. */
 void jws_keys_free(struct jws_keys *keys);
 

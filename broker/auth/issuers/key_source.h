@@ -1,13 +1,10 @@
-/* key_source.h - reads an issuer's keys from a file, or fetches them with OpenSSL's HTTP client.
- * It follows no redirect, uses no proxy, and accepts only HTTPS with a verified certificate.
+/* key_source.h - reads an issuer's keys from a file, or fetches them over HTTPS.
  * Source: OpenID Connect Discovery 1.0. Thread: any; the calls block. */
 #pragma once
 
 #include "broker/auth/issuers/jws.h"
 #include "broker/core/login_options.h"
 #include "store/base/arena.h"
-
-#define KEY_SOURCE_SECONDS 3 /* For the head of one answer, and again for its body. */
 
 /* Returns the keys and their *json; or NULL and *why. Both texts are in the arena. */
 struct jws_keys *key_source_read(const struct issuer_options *o,

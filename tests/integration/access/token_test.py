@@ -10,7 +10,7 @@ import pytest
 
 import certs
 from configured import Operator, check, delivered, start, wait_closed
-from logins import Issuer, SigningKey, key_set, outcome
+from logins import ALGORITHMS, Issuer, SigningKey, key_set, outcome
 from servers import eventually
 
 NAME = "urn:test:issuer"
@@ -52,7 +52,7 @@ def last_login(node):
 
 
 def test_each_algorithm_logs_in_by_token_or_password(env):
-    keys = [SigningKey(algorithm, algorithm) for algorithm in ("RS256", "ES256", "EdDSA")]
+    keys = [SigningKey(algorithm, algorithm) for algorithm in ALGORITHMS]
     node = start(env, config(from_file(env, *keys)))
     for key in keys:
         client = node.client(auth_token=key.token(NAME, aud=["other", "nats"], padding="x" * 10000))
@@ -112,6 +112,59 @@ def test_the_first_matching_rule_names_the_user(env):
         assert last_login(node).get("as") == user
     client = node.client(auth_token=KEY.token(NAME, **pod, nats={"pub": {"allow": [">"]}}))
     assert delivered(client, client.sub("*"), "open", "closed") == ["open"]
+
+
+def test_a_key_with_an_algorithm_verifies_no_other(env):
+    key = SigningKey("PS256")
+    keys = env.file("keys.json", json.dumps({"keys": [{**key.jwk(), "alg": "PS256"}]}))
+    node = start(env, config(f'issuer: "{NAME}", keys_file: "{keys}"'))
+    assert attempt(node, key.token(NAME)) == "accepted"
+    key.algorithm = "RS256"
+    assert attempt(node, key.token(NAME)) == "refused"
+
+
+def test_rules_match_a_word_of_the_scope_and_numbers(env):
+    rules = '{ match: {scope: "nats:admin"}, user: ops }, { match: {tenant: [42, "1.5"]}, user: app }'
+    node = start(env, config(from_file(env, KEY), rules))
+    for user, claims in (
+        ("ops", {"scope": "openid nats:admin email"}),
+        ("ops", {"scope": ["nats:admin"]}),
+        (None, {"scope": "openid nats:administrator", "tenant": "7 42"}),
+        ("app", {"tenant": 42}),
+        ("app", {"tenant": [7, 1.5]}),
+        (None, {"tenant": 420}),
+    ):
+        attempt(node, KEY.token(NAME, **claims))
+        assert last_login(node).get("as") == user, claims
+
+
+def test_keys_come_through_a_proxy_that_needs_http_1_1(env):
+    with Issuer(env.folder + "/issuer", KEY, names="DNS:localhost") as issuer:
+        issuer.behind_proxy = True
+        url = issuer.url.replace("127.0.0.1", "localhost")
+        node = start(env, config(f'issuer: "{NAME}", keys_url: "{url}/keys", ca_file: "{issuer.authority.ca}"'))
+        assert attempt(node, KEY.token(NAME)) == "accepted"
+
+
+@pytest.mark.parametrize("left", ["[]", "null", '[{"kty": "oct", "k": "AA"}]'])
+def test_a_withdrawn_key_stops_working_also_if_no_key_is_left(env, left):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node = start(env, config(by_discovery(issuer)) + "\njetstream { store_dir: STORE }")
+        assert attempt(node, KEY.token(issuer.url)) == "accepted"
+        issuer.pages["/keys"] = f'{{"keys": {left}}}'
+        node.reload()
+        node.wait_log("has no usable key")
+        assert attempt(node, KEY.token(issuer.url)) != "accepted"
+    node.stop()
+    assert attempt(node.start(), KEY.token(issuer.url)) != "accepted"
+
+
+def test_a_reload_takes_a_keys_file_without_keys(env):
+    node = start(env, config(from_file(env, KEY)))
+    assert attempt(node, KEY.token(NAME)) == "accepted"
+    node.reload(config(from_file(env)))
+    node.wait_log("so its tokens are refused")
+    assert attempt(node, KEY.token(NAME)) != "accepted"
 
 
 def test_a_reload_applies_permissions_and_ends_what_a_changed_rule_admitted(env):
@@ -209,6 +262,7 @@ def test_wrong_settings_are_errors(env):
         (config(source, "{match: {a: b}, user: nobody}"), "must be a configured user"),
         (config('issuer: "http://127.0.0.1:1"'), "https:// URL"),
         (config(f'issuer: a, keys_file: "{env.file("empty", "{}")}"'), 'no JWK set, {"keys":[...]}'),
+        (config(f'issuer: a, keys_file: "{env.file("cut", "{" + chr(10) + "keys")}"'), "line 2 has no valid JSON"),
         (config(source + ', keys_url: "https://127.0.0.1:1"'), "not both"),
         (Operator().config(config(source).removeprefix(USERS)), "token_issuers can't be used with an operator"),
     ):

@@ -1,0 +1,19 @@
+/* https_get.h - one GET request with libevent's HTTP/1.1 client. It follows no redirect, uses no
+ * proxy, and accepts only HTTPS with a verified certificate. Thread: any; the call blocks. */
+#pragma once
+
+#include "store/base/arena.h"
+#include "store/base/text.h"
+
+#define HTTPS_GET_SECONDS 3 /* The time limit for each address of the host. */
+
+struct https_get_request {
+    const char *url;
+    const char *ca_file; /* NULL: the system's authorities. */
+    const char *bearer;  /* A token without line ends, or NULL. */
+    size_t body_bytes_max;
+};
+
+/* Returns NULL and sets *body if the answer has the status 200; otherwise returns the reason. Both
+ * texts are in the arena. */
+const char *https_get(const struct https_get_request *request, struct arena *a, struct text *body);
