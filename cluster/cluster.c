@@ -72,7 +72,7 @@ static void on_bye(struct link *l, const struct frame *f)
     if (h.kind != HELLO_BYE && !outdated) return;
     bool believed = outdated && greeter_is_trusted(l) && !l->peer->pub.bystander;
     peer_drop(l->peer, h.reason, h.reason == REASON_STOPPING);
-    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
+    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0, NULL, 0);
 }
 
 static void on_info(struct cluster *c, struct peer *p, struct slice body)
@@ -159,7 +159,7 @@ static void cluster_sweep(struct env_timer *t)
 
 struct hello cluster_hello(const struct cluster *c)
 {
-    return (struct hello){
+    struct hello h = {
         .kind = HELLO_GREET,
         .id = c->o.id,
         .incarnation = c->o.incarnation,
@@ -176,6 +176,9 @@ struct hello cluster_hello(const struct cluster *c)
         .client_urls = text_of(c->o.client_urls),
         .listen = text_of(c->listen),
     };
+    if (h.epoch > 1 && c->o.epoch_members != NULL)
+        h.member_count = (uint8_t)c->o.epoch_members(c->o.ctx, h.members, ARRAY_COUNT(h.members));
+    return h;
 }
 
 void cluster_log_refusal(struct cluster *c,

@@ -86,7 +86,9 @@ struct cluster_options {
     uint32_t (*epoch)(void *ctx);
     /* That peer's cluster was recovered after ours. 0: our data is an older copy of what we had, and peers
      * know. May be NULL. */
-    void (*on_left)(void *ctx, node_id peer);
+    void (*on_left)(void *ctx, node_id peer, const node_id *its_members, size_t count);
+    /* Lists the members of this node's epoch for its greeting, and returns their number. May be NULL. */
+    size_t (*epoch_members)(void *ctx, node_id *out, size_t max);
     void *ctx;
 };
 NODISCARD int cluster_open(const struct cluster_options *o, struct cluster **out);

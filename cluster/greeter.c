@@ -235,7 +235,7 @@ bool greeter_is_trusted(const struct link *l)
 static void greeter_turn_down(struct link *l, const struct hello *h, struct handshake_verdict v)
 {
     struct cluster *c = l->cluster;
-    node_id from = h->id;
+    struct hello from = *h; /* The link that holds it may end. */
     bool fenced = v.fenced && greeter_is_trusted(l);
     if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
     /* The older process of a name learns that from our greeting, not from a bare refusal. */
@@ -243,7 +243,7 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
     if (!l->dialed && (older || v.refuse == REASON_EPOCH)) greeter_answer(l, h);
     greeter_refuse(l, v.refuse);
     if (fenced && c->o.on_fenced != NULL) c->o.on_fenced(c->o.ctx);
-    if (v.left && c->o.on_left != NULL) c->o.on_left(c->o.ctx, from);
+    if (v.left && c->o.on_left != NULL) c->o.on_left(c->o.ctx, from.id, from.members, from.member_count);
 }
 
 static void greeter_judge(struct link *l, const struct hello *h)
@@ -320,7 +320,7 @@ static void on_refuse(struct link *l, const struct hello *h)
     struct cluster *c = l->cluster;
     bool outdated = h->reason == REASON_OUTDATED && greeter_is_trusted(l);
     greeter_end(l, HELLO_BYE, h->reason);
-    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0);
+    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0, NULL, 0);
 }
 
 void greeter_frame(struct link *l, const struct frame *f)

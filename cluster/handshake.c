@@ -3,8 +3,9 @@
  *   u32 magic | u16 version | u8 kind | u8 reason or link | then, by kind:
  *   greet:  u64 session, id, incarnation, boots | u32 level, epoch | cluster, name, user, password,
  * client_urls, target, listen, each u16 bytes and text | u8 bystander | url_user,
- * url_password | u8 blind | u8 remote | u8 held level. The last six may be missing: bystander and
- * the URL's credentials came with feature level 4, the others with 5.
+ * url_password | u8 blind | u8 remote | u8 held level | u8 count, and as many u64 members.
+ * Those from bystander on may be missing: bystander and the URL's credentials came with feature
+ * level 4, the members with 6, the others with 5.
  *   accept: u64 session
  *
  * What follows in a longer body is ignored: later versions may say more. */
@@ -41,7 +42,7 @@ static void greet_encode(struct writer *w, const struct hello *h)
                                  h->client_urls, h->target, h->listen};
     for (const struct text *t = texts; t < ARRAY_END(texts); t++)
         writer_text16(w, *t);
-    bool newest = h->blind || h->remote || h->held_level != 0;
+    bool newest = h->blind || h->remote || h->held_level != 0 || h->member_count != 0;
     bool more = h->url_password.bytes != 0 || newest;
     if (h->bystander || more) writer_u8(w, h->bystander);
     if (!more) return;
@@ -51,6 +52,9 @@ static void greet_encode(struct writer *w, const struct hello *h)
     writer_u8(w, h->blind);
     writer_u8(w, h->remote);
     writer_u8(w, h->held_level);
+    if (h->member_count != 0) writer_u8(w, h->member_count);
+    for (size_t i = 0; i < h->member_count; i++)
+        writer_u64(w, h->members[i]);
 }
 
 void handshake_encode(struct writer *w, const struct hello *h)
@@ -99,6 +103,11 @@ static int greet_decode(struct reader *r, struct hello *out)
     out->blind = reader_u8(&rest) == 1;
     out->remote = reader_u8(&rest) == 1;
     out->held_level = reader_u8(&rest);
+    uint8_t members = reader_u8(&rest);
+    for (size_t i = 0; i < members && i < HANDSHAKE_MEMBERS_MAX; i++) {
+        out->members[i] = reader_u64(&rest);
+        out->member_count += !rest.bad;
+    }
     if (out->id == 0 || out->name.bytes == 0 || out->link > HELLO_DATA) return E_MALFORMED;
     return r->bad ? E_MALFORMED : 0;
 }

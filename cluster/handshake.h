@@ -13,6 +13,7 @@
 
 #define HANDSHAKE_BYTES_MAX 4096 /* one frame before the handshake is over; names and URLs fit */
 #define HANDSHAKE_NAME_BYTES 255 /* Longest name, user or password in a greeting. */
+#define HANDSHAKE_MEMBERS_MAX 16
 /* A node that went is fenced by its successor for so long after that was last here. */
 #define HANDSHAKE_FENCE_NS (20 * NS_PER_S)
 
@@ -73,6 +74,10 @@ struct hello {
     bool blind;
     bool remote; /* The node is at a second site. */
     uint8_t held_level; /* Its max_feature_level; 0: none. */
+    /* The members of its cluster, after a failover or a salvage. By them a node of the earlier
+     * epoch recognizes its own cluster, although the sender has joined since. */
+    node_id members[HANDSHAKE_MEMBERS_MAX];
+    uint8_t member_count;
 };
 
 void handshake_encode(struct writer *w, const struct hello *h);

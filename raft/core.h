@@ -19,6 +19,7 @@
 #include "raft/peers/pace.h"
 #include "raft/peers/peer_stream.h"
 #include "raft/peers/rpc.h"
+#include "raft/peers/survivors.h"
 #include "raft/pieces.h"
 #include "raft/propose.h"
 #include "raft/pump.h"
@@ -59,6 +60,7 @@ struct peer {
     struct clock_peer clock;
     struct pace_peer pace;
     struct pieces_peer pieces;
+    struct survivors_peer survivors;
     enum election_answer answer;
 };
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "raft/libraft/members.h"
+#include "raft/core.h"
 #include "store/base/err.h"
 
 struct salvage {
@@ -36,17 +36,34 @@ static void run_until_idle(struct salvage *s)
     env_timer_stop(&s->poll);
 }
 
+/* The old configurations name a node that is gone, so each becomes the new one. */
+static void append_rescued(struct log *log, const struct salvage_options *o)
+{
+    const struct log_rescue *r = o->rescued;
+    CHECK(r->after == log_last(log));
+    for (const struct log_rescued_entry *e = r->entries; e < r->entries + r->count; e++) {
+        struct conf c = alone(log_last(log) + 1, o->self, o->name);
+        if (e->term > log_vote(log).term)
+            (void)log_vote_store(log, (struct log_vote){.term = e->term});
+        log_append(log, e->term, e->type,
+                   e->type == LOG_CHANGE ? members_encode(&c) : slice_ref(e->payload));
+    }
+}
+
 int salvage_log(const struct salvage_options *o)
 {
     struct salvage s = {.env = o->env};
     struct log_options lo = {.env = o->env, .dir = o->dir, .identity = o->identity};
     struct log_facts facts = {.incarnation = o->incarnation};
-    struct conf c = alone(o->index, o->self, o->name);
+    struct conf c = alone(o->index == 0 ? 1 : o->index, o->self, o->name);
     int rc = members_to_facts(&c, &facts);
     if (rc == 0) rc = log_open(&lo, &s.log);
     if (rc != 0) return rc;
-    (void)log_vote_store(s.log, (struct log_vote){.term = o->term});
-    log_reset(s.log, o->index, o->term, &facts);
+    if (o->index != 0) {
+        (void)log_vote_store(s.log, (struct log_vote){.term = o->term});
+        log_reset(s.log, o->index, o->term, &facts);
+    }
+    if (o->rescued != NULL && o->rescued->count != 0) append_rescued(s.log, o);
     run_until_idle(&s);
     rc = log_facts_store(s.log, &facts);
     log_close(s.log);
@@ -85,4 +102,9 @@ int salvage_once(struct log *log, node_id self, uint32_t epoch)
 {
     log_term first = (log_term)(epoch - 1) << SALVAGE_EPOCH_BITS;
     return log_term_at(log, log_last(log)) >= first ? 0 : append_alone(log, self, first);
+}
+
+bool group_log_in_epoch(const struct group *g)
+{
+    return 1 + (log_term_at(g->log, log_last(g->log)) >> SALVAGE_EPOCH_BITS) == group_epoch(g);
 }

@@ -2,7 +2,7 @@
  * environment's loop. */
 #pragma once
 
-#include "raft/log/log.h"
+#include "raft/log/log_rescue.h"
 
 struct salvage_options {
     struct env *env;
@@ -12,9 +12,10 @@ struct salvage_options {
     const char *name;
     log_index index; /* of the state */
     log_term term;
+    const struct log_rescue *rescued; /* The intact entries behind the state, or NULL. */
 };
-/* A new log behind a state that survived its log, for a node that is alone: what the log held beyond
- * the state is given up. The log's next entry is index + 1; this node is the only member. E_IO, E_FULL, E_TOOBIG. */
+/* A new log behind a state that survived its log, for a node that is alone: it holds the rescued
+ * entries from index + 1 on, and this node is the only member. E_IO, E_FULL, E_TOOBIG. */
 NODISCARD int salvage_log(const struct salvage_options *o);
 
 /* The cluster lost most of its members for good: from the end of its log on this one is the only member,
@@ -24,4 +25,7 @@ NODISCARD int salvage_majority(const struct salvage_options *o, log_index *last)
 /* Does the same to an open log, without blocking, unless it already ends in this epoch (as
  * group_epoch counts) or a later one. E_NOTFOUND: the node is no member. */
 NODISCARD int salvage_once(struct log *log, node_id self, uint32_t epoch);
+/* Returns false while a joining node has only entries, and so members, of an earlier epoch. */
+struct group;
+bool group_log_in_epoch(const struct group *g);
 #define SALVAGE_EPOCH_BITS 32 /* epochs are the high half of terms: elections never get there */

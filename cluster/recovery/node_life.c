@@ -387,7 +387,11 @@ static void give_up_leading_alone(struct node_life *l)
     l->restart(l->ctx);
 }
 
-void node_life_left(struct node_life *l, struct group *g, node_id peer)
+void node_life_left(struct node_life *l,
+                    struct group *g,
+                    node_id peer,
+                    const node_id *its_members,
+                    size_t its_count)
 {
     if (peer == 0 && sole_voter_is_self(g)) {
         give_up_leading_alone(l);
@@ -398,8 +402,12 @@ void node_life_left(struct node_life *l, struct group *g, node_id peer)
     bool known = peer == 0;
     bool failover = false;
     for (size_t i = 0; i < count; i++) {
-        known = known || members[i].id == peer;
-        failover = failover || (members[i].id == peer && members[i].remote);
+        bool shared = members[i].id == peer;
+        for (size_t k = 0; k < its_count; k++) {
+            shared = shared || members[i].id == its_members[k];
+        }
+        known = known || shared;
+        failover = failover || (shared && members[i].remote);
     }
     if (!known || l->restart == NULL || !(has_copies(l) || failover)) return;
     /* A failover fences even a main site that works: its clients have moved to the second site. */

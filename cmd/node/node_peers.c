@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/node/node_impl.h"
+#include "raft/salvage.h"
 #include "store/base/err.h"
 #include "store/base/levels.h"
 #include "store/base/limits.h"
@@ -43,10 +44,22 @@ static uint32_t data_epoch(void *ctx)
     struct node *n = ctx;
     return n->group == NULL ? 0 : group_epoch(n->group);
 }
-static void peer_left(void *ctx, node_id peer)
+
+static size_t epoch_members(void *ctx, node_id *out, size_t max)
 {
     struct node *n = ctx;
-    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer);
+    struct group_member members[LIMIT_VOTERS * 2];
+    if (n->group == NULL || !group_log_in_epoch(n->group)) return 0;
+    size_t count = group_members(n->group, members, ARRAY_COUNT(members));
+    for (size_t i = 0; i < count && i < max; i++)
+        out[i] = members[i].id;
+    return count < max ? count : max;
+}
+
+static void peer_left(void *ctx, node_id peer, const node_id *its_members, size_t count)
+{
+    struct node *n = ctx;
+    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer, its_members, count);
 }
 
 static void invited(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
@@ -94,6 +107,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     co.on_fenced = peer_fenced;
     co.epoch = data_epoch;
     co.on_left = peer_left;
+    co.epoch_members = epoch_members;
     co.ctx = n;
     int rc = cluster_open(&co, &n->cluster);
     if (rc != 0) {

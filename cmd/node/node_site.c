@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "cmd/node/node_impl.h"
+#include "raft/peers/survivors.h"
 #include "store/base/err.h"
 #include "store/base/file.h"
 #include "store/base/logger.h"
@@ -135,9 +136,28 @@ static void restart_changed(struct node *n, int rc)
     n->o.restart(n->o.ctx);
 }
 
+static void take_over(struct node *n)
+{
+    char text[NODE_SITE_TEXT_BYTES];
+    const char *survivor = NULL;
+    enum survivors_state state = survivors_fetch(n->group, &survivor);
+    if (state == SURVIVORS_STUCK) {
+        (void)snprintf(text, sizeof text,
+                       "%.255s runs and may have later changes, but cannot send them: its log no "
+                       "longer reaches back to this node's, or its version is older. To keep them, "
+                       "stop it and run `gannet salvage --yes-i-lost-a-majority` there. To give "
+                       "them up, stop it and repeat this command",
+                       survivor);
+        answer(n, NODE_SITE_REFUSED, text);
+    } else if (state == SURVIVORS_DONE) {
+        describe_loss(n, text, sizeof text);
+        restart_changed(n,
+                        file_replace(n->o.env, n->site.dir, RECORD, RECORD ".new", text_of(text)));
+    }
+}
+
 static void fail_over(struct node *n, const struct others *o)
 {
-    char record[NODE_SITE_TEXT_BYTES];
     bool majority_is_lost = o->self_is_member && n->site.lonely_looks >= LONELY_LOOKS;
     /* After a failover the main site gets votes again, and may then be lost a second time. */
     if (n->site.failover_epoch != 0 && !majority_is_lost) {
@@ -146,9 +166,7 @@ static void fail_over(struct node *n, const struct others *o)
     } else if (!o->self_is_member || n->life.phase != PHASE_SERVING) {
         answer(n, NODE_SITE_REFUSED, "this node has no complete copy of the data; see its log");
     } else if (majority_is_lost || o->voters == 0) {
-        describe_loss(n, record, sizeof record);
-        restart_changed(
-            n, file_replace(n->o.env, n->site.dir, RECORD, RECORD ".new", text_of(record)));
+        take_over(n);
     } else if (hears_majority(o) && env_mono(n->o.env).ns - n->site.asked.ns > PATIENCE_NS) {
         answer(n, NODE_SITE_REFUSED, "a majority of the main site's voters runs; stop them first");
     }

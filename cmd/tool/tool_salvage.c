@@ -3,11 +3,12 @@
  *
  * A node has its data twice: as state, flushed as of one entry, and in its log.
  *
- *   state good, log damaged    a new log begins behind the state: entries that were not flushed yet
- *                              (at most some 128 MiB of the newest) are lost. Not while others have
- *                              copies: this node would be a cluster beside theirs
+ *   state good, log damaged    a new log gets the entries behind the state, up to the first that
+ *                              can't be read. Not while others have copies: this node would be a
+ *                              cluster beside theirs
  *   state damaged, log whole   when the log still has its first entry, all of it is replayed into a
  *                              new state: nothing is lost
+ *   both damaged               the same, if the log's first entries can be read
  *   else                       nothing can be done here; nothing is changed
  *
  *   both good, and most of     on demand this node alone is the cluster from now on, with all that
@@ -44,6 +45,7 @@ struct salvage_job {
     struct store_at at;
     log_index first, last;
     log_term term; /* of the last */
+    struct log_rescue rescued; /* The intact entries that the state lacks. */
     node_id self;
     size_t members; /* of the cluster, as the log knows */
     uint32_t holders; /* of copies, as was written beside the log */
@@ -81,9 +83,23 @@ static void look_at_log(struct salvage_job *j)
     log_close(log);
 }
 
+/* Opening a log reads only its newest file, so this also finds damage in the older ones. */
+static int read_entries(struct salvage_job *j)
+{
+    struct log_options o = {.env = j->env, .dir = j->log_dir, .identity = identity()};
+    if (j->store_rc != 0) j->at = (struct store_at){0};
+    j->rescued = (struct log_rescue){.after = j->at.index, .after_term = j->at.term};
+    int rc = log_rescue_read(&o, &j->rescued);
+    bool replayed = j->store_rc == 0 || j->first == 1;
+    if (j->log_rc == 0 && replayed && j->at.index + j->rescued.count < j->last)
+        j->log_rc = E_CORRUPT;
+    return rc;
+}
+
 static int new_log(struct salvage_job *j)
 {
-    int rc = quarantine_set_aside(&j->quarantine, "log");
+    int rc = j->store_rc == 0 ? 0 : quarantine_set_aside(&j->quarantine, "data");
+    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "log");
     if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
     if (rc == 0) rc = j->env->ops->mkdir(j->env, j->log_dir);
     uint64_t incarnation = boots_new_incarnation(j->env);
@@ -94,8 +110,20 @@ static int new_log(struct salvage_job *j)
                                 .self = boots_node_id(incarnation),
                                 .name = j->name,
                                 .index = j->at.index,
-                                .term = j->at.term};
-    return rc == 0 ? salvage_log(&o) : rc;
+                                .term = j->at.term,
+                                .rescued = &j->rescued};
+    if (rc == 0) rc = salvage_log(&o);
+    unsigned long long kept = j->at.index + j->rescued.count;
+    if (rc != 0) {
+        printf("%s: the log can't be made anew: %s\n", j->quarantine.dir, err_text(rc));
+        return rc;
+    }
+    printf("the log was damaged: it is set aside in %s. Everything up to entry %llu is kept, %zu "
+           "entries of it from the log; what came after it, and only that, is lost. The last "
+           "readable entry was %llu\n",
+           j->quarantine.dir, kept, j->rescued.count,
+           j->rescued.seen > kept ? (unsigned long long)j->rescued.seen : kept);
+    return 0;
 }
 
 static int go_on_alone(struct salvage_job *j)
@@ -183,15 +211,8 @@ static int salvage(struct salvage_job *j)
                "entry %llu of term %llu\n",
                (unsigned long long)j->last, (unsigned long long)j->term);
         return 0;
-    } else if (j->store_rc == 0 && j->at.index != 0) {
-        int rc = others_heal(j) ? E_INVAL : new_log(j);
-        if (rc == E_INVAL) return rc;
-        printf(rc == 0
-                   ? "the log was damaged: it is set aside in %s. The state as of entry %llu is "
-                     "kept; what came after it, and only that, is lost\n"
-                   : "%s: the log can't be made anew (state as of entry %llu)\n",
-               j->quarantine.dir, (unsigned long long)j->at.index);
-        return rc;
+    } else if (j->log_rc != 0 && j->at.index + j->rescued.count != 0) {
+        return others_heal(j) ? E_INVAL : new_log(j);
     } else if (j->log_rc == 0 && j->first == 1) {
         int rc = quarantine_set_aside(&j->quarantine, "data");
         printf(rc == 0 ? "the state was damaged: it is set aside in %s. The log has all %llu "
@@ -266,12 +287,15 @@ int tool_salvage(int argc, char **argv)
     struct store *store = NULL;
     j.store_rc = open_store(&j, MIB(16), &store);
     if (j.store_rc == 0) store_close(store);
-    look_at_log(&j);
+    if (j.store_rc != E_BUSY) look_at_log(&j);
     if (j.store_rc == E_KEY || j.log_rc == E_KEY) {
         printf("%s/keys does not belong to this store; nothing was changed\n", j.quarantine.dir);
         return EXIT_KEY;
     }
-    rc = salvage(&j);
+    rc = j.store_rc == E_BUSY ? 0 : read_entries(&j);
+    if (rc != 0) printf("%s: %s; nothing was changed\n", j.log_dir, err_text(rc));
+    if (rc == 0) rc = salvage(&j);
+    log_rescue_free(&j.rescued);
     env_uv_free(j.env);
     return rc == 0 ? 0 : EXIT_CORRUPT;
 }

@@ -227,6 +227,12 @@ static int64_t send_behind(struct peer *p, log_index prev, size_t count, uint8_t
     return d.head.count;
 }
 
+int64_t peer_stream_lend(struct peer *p, log_index prev)
+{
+    window_clear(&p->stream);
+    return send_behind(p, prev, (size_t)(log_last(p->group->log) - prev), 0);
+}
+
 static bool window_open(struct peer *p)
 {
     struct stream *s = &p->stream;
@@ -285,6 +291,7 @@ void peer_stream_turn(struct peer *p)
 {
     struct group *g = p->group;
     struct stream *s = &p->stream;
+    if (survivors_send(p)) return;
     if (!p->up || !core_peek_leads(g->raft) || core_peek_term(g->raft) != s->term) return;
     if (guard_hold(g) || guard_silent(g)) return;
     send_if_owed(p, &s->offer);

@@ -46,3 +46,6 @@ void peer_stream_acked(struct peer *p, log_index index);
 void peer_stream_reset(struct peer *p);
 /* Sends what the window takes. At the end of each turn. */
 void peer_stream_turn(struct peer *p);
+/* Sends one AppendEntries with the entries after prev, although this node does not lead
+ * (survivors.h). Returns their number. Errors: E_AGAIN, they are being read; E_NOTFOUND. */
+int64_t peer_stream_lend(struct peer *p, log_index prev);

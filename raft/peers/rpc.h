@@ -52,6 +52,9 @@ enum rpc_type {
     RPC_UPTIME, /* number (ns with a leader), index (since the entry of this age) */
     RPC_LEASE_ASK,   /* number: as READ_ASK, and the sender wants a lease */
     RPC_LEASE_GRANT, /* term, number, index: as READ_INDEX, with a lease */
+    /* Feature level 6 (survivors.h): */
+    RPC_SURVIVOR_ASK, /* term, index, index_term; with RPC_YES: send the entries after that one */
+    RPC_SURVIVOR_LOG, /* number (first), index (last), index_term, commit (where to continue) */
     RPC_TYPES
 };
 enum rpc_flag {

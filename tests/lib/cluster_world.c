@@ -64,8 +64,10 @@ static void on_fenced(void *ctx)
 {
     ((struct member *)ctx)->fenced++;
 }
-static void on_left(void *ctx, node_id peer)
+static void on_left(void *ctx, node_id peer, const node_id *members, size_t count)
 {
+    (void)members;
+    (void)count;
     (void)peer;
     ((struct member *)ctx)->left++;
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import backups
 import certs
 import js_helpers as js
 from ocis_service import ocis_node
@@ -137,6 +138,41 @@ def test_remote_node_fences_a_main_site_that_went_on_working(env):
     eventually(lambda: roles(far).get("n1") == "standby" and main[0].messages() == 2, 60, "the old node as a standby")
     assert failover(far, "--back").returncode == 0
     assert voters(far) == {"n1"}
+
+
+def test_failover_first_fetches_what_a_surviving_voter_has(env):
+    main, far = sites(env)
+    follow(main, far)
+    with main[0].client() as client:
+        js.make(client)
+        catch_up(main, far)
+        far.kill()
+        backups.fill(client, "s.a", 600, 20_000)
+        assert js.messages(client) == 600
+    for node in main[1:]:
+        node.kill()
+    far.start(wait=False)
+    eventually(lambda: "link to n1" in far.log().rsplit("remote node: it has no vote")[-1], 30, "the survivor")
+    done = failover(far)
+    assert done.returncode == 0, done
+    with far.client() as client:
+        assert js.messages(client) == 600
+
+
+def test_any_member_of_the_new_cluster_fences_old_nodes(env):
+    main, far = sites(env)
+    follow(main, far)
+    catch_up(main, far)
+    for node in main:
+        node.kill()
+    assert failover(far).returncode == 0
+    main[0].start(wait=False)
+    eventually(lambda: main[0].quarantined() and main[0].healthy(), 40, "the first node's return")
+    far.kill()
+    for node in main[1:]:
+        node.start(wait=False)
+    for node in main[1:]:
+        node.wait_log("The remote node has taken over the cluster", 30)
 
 
 def test_remote_node_gets_no_vote_and_its_lag_is_reported(env):

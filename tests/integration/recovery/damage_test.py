@@ -1,4 +1,5 @@
 """damage_test - bytes of a node's files are changed behind its back: nothing wrong is served, and it heals."""
+import base64
 import glob
 import os
 import shutil
@@ -216,6 +217,29 @@ def test_salvage_keeps_the_state_behind_a_damaged_log(env):
         node.stop()
     out = node.salvage()
     assert out.returncode == 0 and "nothing is damaged" in out.stdout, out
+
+
+@pytest.mark.parametrize("flushed", [False, True])
+def test_salvage_keeps_every_message_before_the_damage(env, flushed):
+    node = env.server()
+    make(node, num_replicas=1)
+    if flushed:
+        node.restart()
+    bodies = [os.urandom(100) for _ in range(60)]
+    with node.wait_jetstream().client() as client:
+        for body in bodies:
+            client.js_pub("s.q", body)
+    node.kill()
+    path = data_file(node, "log/00000001.log")
+    with open(path, "rb") as log:
+        flip(path, log.read().index(bodies[40][:16]))
+    out = node.salvage()
+    assert out.returncode == 0 and "entries of it from the log" in out.stdout, out
+    for count in (40, 41):
+        with node.start().wait_jetstream().client() as client:
+            assert client.js_pub("s.q", b"later")["seq"] == count + 1
+            assert base64.b64decode(client.api("STREAM.MSG.GET.S", {"seq": 40})["message"]["data"]) == bodies[39]
+        node.kill()
 
 
 def test_salvage_by_root_leaves_the_servers_files(env):
