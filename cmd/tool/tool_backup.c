@@ -181,6 +181,31 @@ static int fetch_all(struct job *j)
     return 0;
 }
 
+/* The files are copied as the node stores them, so a key here cannot encrypt them. */
+static int check_encrypted(struct job *j)
+{
+    if (j->key_file == NULL && !store_key_in_environment()) return 0;
+    bool has_keys = false;
+    bool clear = false;
+    for (size_t i = 0; i < j->manifest.count; i++) {
+        has_keys |= strcmp(j->manifest.files[i].name, KEYRING_NAME) == 0;
+    }
+    for (size_t i = 0; has_keys && !clear && i < j->manifest.count; i++) {
+        const struct manifest_file *file = &j->manifest.files[i];
+        struct text head = {0};
+        if (!cipher_covers(file->name) || file->bytes == 0) continue;
+        int rc = file->bytes < CIPHER_HEAD_BYTES ? 0 : ask_file(j, i, 0, CIPHER_HEAD_BYTES, &head);
+        if (rc != 0) return rc;
+        clear = cipher_stream_key_id((const uint8_t *)head.at, head.bytes) == 0;
+    }
+    if (has_keys && !clear) return 0;
+    return backup_fail(E_KEY,
+                       "a key was given, but %s does not encrypt its store, so the backup would "
+                       "not be encrypted either. Nothing was copied. Give the node a key, or make "
+                       "the backup without one",
+                       j->client.host);
+}
+
 /* ---- the commands ---- */
 
 static int try_restore(struct job *j)
@@ -204,6 +229,7 @@ static void report_done(struct job *j)
 static int back_up(struct job *j)
 {
     int rc = open_checkpoint(j);
+    if (rc == 0) rc = check_encrypted(j);
     if (rc == 0) rc = fetch_all(j);
     tool_client_close(&j->client); /* The node then deletes its checkpoint. */
     if (rc != 0) return rc;

@@ -16,6 +16,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/config/fields.h"
 #include "store/state/config/js_errors.h"
+#include "store/state/stream/dead_letters.h"
 
 static const char usage[] =
     "usage: gannet redrive STREAM CHOICE... [--dry-run]\n"
@@ -111,6 +112,16 @@ static int send_back(struct job *j, const struct store_msg *letter)
     return 0;
 }
 
+/* This is no failure, or any publisher could make every later run fail. */
+static int pass_over(const struct store_msg *message)
+{
+    (void)fprintf(stderr,
+                  "gannet redrive: message %" PRIu64
+                  " stays: a client published it, so it is no dead letter\n",
+                  message->seq);
+    return 0;
+}
+
 static int redrive(struct job *j)
 {
     struct js_answer answer;
@@ -123,8 +134,10 @@ static int redrive(struct job *j)
         if (rc != 0 || is_gone(&answer)) return rc;
         const struct store_msg *letter = answer.message;
         if (letter == NULL || letter->seq < seq) return fail(j, &answer);
+        bool published = header_line(letter->header, DEAD_LETTERS_PUBLISHED).bytes != 0;
         j->letters += header_find(letter->header, choice_headers[BY_ORIGIN]).bytes != 0;
-        if (letter->seq <= j->last && chosen(j, letter->header)) rc = send_back(j, letter);
+        if (letter->seq <= j->last && chosen(j, letter->header))
+            rc = published ? pass_over(letter) : send_back(j, letter);
         seq = letter->seq + 1;
     }
     return rc;

@@ -2,7 +2,8 @@
  *
  * The tool first checks the backup and the target. It then sends each stream through the log, as
  * `nats stream restore` does, so the target may have any number of nodes. A stream is usable only
- * when it is complete. It keeps its time of creation, by which --resume recognizes it. If one
+ * when it is complete. It keeps its time of creation, by which --resume recognizes it
+ * (restore_kept.h). The streams of an account whose JWT was deleted are left out. If one
  * stream fails, the tool connects again and continues with the next. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include "cmd/tool/backup_history.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/restore_client.h"
+#include "cmd/tool/restore_kept.h"
 #include "cmd/tool/tools.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
@@ -36,18 +38,22 @@ struct job {
     struct restore_client restore;
     struct progress progress;
     size_t kept;    /* Streams that an earlier run completed. */
+    size_t changed; /* Streams that the target has, but without all that the backup has. */
     uint64_t level; /* The target's feature level. */
 };
 
 struct target {
-    uint64_t level, streams;
+    uint64_t level, streams, messages, consumers;
     int64_t created; /* 0 if the stream is absent or unfinished. */
     bool jetstream;
+    bool counted; /* `messages` and `consumers` are those of the backup that the stream has. */
     struct text error;
 };
 static const struct json_in_field target_fields[] = {
-    JSON_IN(target, level, U64),      JSON_IN(target, streams, U64), JSON_IN(target, created, I64),
-    JSON_IN(target, jetstream, BOOL), JSON_IN(target, error, RAW),
+    JSON_IN(target, level, U64),    JSON_IN(target, streams, U64),
+    JSON_IN(target, created, I64),  JSON_IN(target, jetstream, BOOL),
+    JSON_IN(target, error, RAW),    JSON_IN(target, counted, BOOL),
+    JSON_IN(target, messages, U64), JSON_IN(target, consumers, U64),
 };
 static const struct json_in_table target_table = JSON_IN_TABLE(target, target_fields);
 
@@ -61,12 +67,24 @@ static bool brings_jwt(const struct job *j, struct text account)
            account_jwt_get(j->view.state, account, &jwt) && jwt.token.bytes != 0;
 }
 
+/* Returns whether the account's JWT was deleted. The operator may still ask for its streams. */
+static bool stays_deleted(const struct job *j, struct text account)
+{
+    struct account_jwt jwt;
+    return j->accounts.count == 0 && account_jwt_get(j->view.state, account, &jwt) &&
+           jwt.token.bytes == 0;
+}
+
 static int ask_target(struct job *j, const struct stream *s, struct target *out)
 {
     struct json_out json;
     json_out_begin(&json);
     json_out_text(&json, "account", s->account);
     json_out_text(&json, "stream", s->config.name);
+    if (j->level >= LEVEL_RESTORE_DELETION) { /* Earlier versions do not know these. */
+        json_out_u64(&json, "last_seq", stream_counts(s).last);
+        json_out_i64(&json, "consumer_ns", restore_kept_newest_consumer(s));
+    }
     *out = (struct target){0};
     int rc = tool_client_ask(&j->client, &j->folder.arena, "$JS.API.ACCOUNT.RESTORABLE",
                              json_out_end(&json), &target_table, out);
@@ -78,7 +96,24 @@ static int ask_target(struct job *j, const struct stream *s, struct target *out)
                        rc != 0 ? j->client.error : out->error.at);
 }
 
-/* Sets *present if an earlier run has completed the stream. */
+static int check_kept(struct job *j, struct stream *s)
+{
+    struct target t;
+    int rc = ask_target(j, s, &t);
+    if (rc != 0) return rc;
+    if (j->level < LEVEL_RESTORE_DELETION || !t.counted) {
+        (void)backup_fail(0, "stream %.*s is kept unchecked: the target runs an older version",
+                          (int)s->config.name.bytes, s->config.name.at);
+    } else {
+        rc = restore_kept_check(s, (struct restore_kept){t.messages, t.consumers},
+                                env_wall_ns(j->folder.env));
+    }
+    j->kept += rc == 0;
+    j->changed += rc == E_EXISTS;
+    return rc == E_EXISTS ? 0 : rc;
+}
+
+/* Sets *present if the target has the complete stream, or has had it. */
 static int check_target(struct job *j, const struct stream *s, bool *present)
 {
     struct target t;
@@ -123,13 +158,11 @@ static int plan(struct job *j)
     for (size_t i = 0; i < v->count; i++) {
         bool present = false;
         if (!command_line_selects(&j->accounts, v->streams[i]->account)) continue;
+        if (stays_deleted(j, v->streams[i]->account)) continue;
         int rc = check_target(j, v->streams[i], &present);
+        if (rc == 0 && present) rc = check_kept(j, v->streams[i]);
         if (rc != 0) return rc;
-        if (present) {
-            j->kept++;
-        } else {
-            v->streams[count++] = v->streams[i];
-        }
+        if (!present) v->streams[count++] = v->streams[i];
     }
     v->count = count;
     return 0;
@@ -166,12 +199,37 @@ static const struct json_in_field pushed_fields[] = {
     {"error", .kind = JSON_IN_GROUP, .table = &error_table}};
 static const struct json_in_table pushed_table = JSON_IN_TABLE(pushed, pushed_fields);
 
+/* The target's config may still preload the JWT. */
+static int send_deletion(struct job *j, const struct account_jwt *jwt)
+{
+    struct arena *arena = &j->folder.arena;
+    struct pushed p = {0};
+    size_t streams = state_stream_count(j->view.state, jwt->account);
+    if (streams != 0) {
+        printf("Account %s was deleted, so its %zu streams are left out. For them, push its JWT "
+               "and restore with --account\n",
+               jwt->account.at, streams);
+    }
+    if (j->no_jwts) return 0;
+    int rc = tool_client_ask(
+        &j->client, arena,
+        arena_print(arena, "$JS.API.ACCOUNT.RESTORE.DELETED.%s", jwt->account.at),
+        text_of(arena_print(arena, "{\"issued\":%" PRId64 "}", jwt->issued_s)), &pushed_table, &p);
+    if (rc == 0 && p.code == 0) return 0;
+    return backup_fail(
+        E_DENIED,
+        "the deletion of account %s was not restored, and no stream: %s. Upgrade the "
+        "target, or delete the account there and pass --no-jwts",
+        jwt->account.at, rc != 0 ? j->client.error : p.description.at);
+}
+
 static int send_jwts(struct job *j)
 {
     struct account_jwt jwt;
     size_t count = 0;
     for (size_t at = 0; account_jwt_next(j->view.state, &at, &jwt);) {
         struct pushed p = {0};
+        if (stays_deleted(j, jwt.account) && send_deletion(j, &jwt) != 0) return E_DENIED;
         if (!brings_jwt(j, jwt.account)) continue;
         int rc = tool_client_ask(&j->client, &j->folder.arena, "$SYS.REQ.CLAIMS.UPDATE", jwt.token,
                                  &pushed_table, &p);
@@ -251,11 +309,11 @@ static int restore(struct job *j)
         /* On the old connection, late answers would pass for those of the next stream. */
         if (failed != 0 && connect_target(j) != 0) break;
     }
-    if (rc != 0) {
-        return backup_fail(rc,
+    if (rc != 0 || j->changed != 0) {
+        return backup_fail(rc != 0 ? rc : E_EXISTS,
                            "%zu of %zu streams were not restored. Remove the cause, then run this "
                            "command again with --resume",
-                           v->count - restored, v->count);
+                           v->count + j->changed - restored, v->count + j->changed);
     }
     printf("Backup %s is restored: log index %" PRIu64 ", %zu streams sent, %zu already there\n",
            j->list.name, j->list.index, v->count, j->kept);

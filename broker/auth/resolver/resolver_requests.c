@@ -14,7 +14,6 @@
 
 #define REQUESTS_MAX 4096
 #define REQUEST_NS (5 * NS_PER_S)
-#define AHEAD_S_MAX 600 /* A JWT from the future would block all pushes until then. */
 #define CODE_FAILED 500
 
 enum request_kind { REQUEST_UPDATE, REQUEST_DELETE, REQUEST_LIST, REQUEST_LOOKUP, REQUEST_PACK };
@@ -131,7 +130,8 @@ static const char *open_push(struct resolver *r, struct request *q, struct text 
         return "the subject names another account than the JWT";
     q->account = jwt->subject_text;
     q->keys = (struct claims_texts){.at = &q->account, .count = 1};
-    if (jwt->issued_s < 0 || jwt->issued_s > env_wall_ns(o->env) / (int64_t)NS_PER_S + AHEAD_S_MAX)
+    if (jwt->issued_s < 0 ||
+        jwt->issued_s > env_wall_ns(o->env) / (int64_t)NS_PER_S + ACCOUNT_JWT_AHEAD_S_MAX)
         return "the JWT's time of issue is in the future; check the signer's clock";
     if (!r->has_log) return NULL;
     if (!account_jwt_fits(r->p.state, q->account, q->claims->token))

@@ -1,7 +1,10 @@
 /* api_account.c - $JS.API.INFO (5.2). */
+#include "broker/account/nkey.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/runtime.h"
+#include "store/state/stream/account_jwt.h"
+#include "store/state/stream/backup.h"
 
 static void account_limits(const struct account_limits *l, struct json_out *j)
 {
@@ -92,11 +95,33 @@ int api_account_purge(struct api_call *c)
 
 struct restorable_body {
     struct text account, stream;
+    uint64_t last_seq;   /* The stream's last message in the backup, */
+    int64_t consumer_ns; /* and the time at which its newest consumer was created. */
 };
 static const struct json_in_field restorable_fields[] = {
     JSON_IN(restorable_body, account, TEXT),
     JSON_IN(restorable_body, stream, TEXT),
+    JSON_IN(restorable_body, last_seq, U64),
+    JSON_IN(restorable_body, consumer_ns, I64),
 };
+
+/* Writes how many of the backup's messages and durable consumers the stream has. */
+static void put_kept(struct json_out *j, const struct stream *s, const struct restorable_body *b)
+{
+    struct store_counts counts = stream_counts(s);
+    struct store_span rest;
+    uint64_t later = 0;
+    uint64_t consumers = 0;
+    if (b->last_seq < counts.last &&
+        store_count_some(s->store, b->last_seq + 1, NULL, 0, UINT64_MAX, &later, &rest) != 0)
+        return;
+    LIST_FOREACH (const struct consumer, c, &s->consumer_list, in_stream) {
+        consumers += backup_consumer_lasts(c) && c->created_ns <= b->consumer_ns;
+    }
+    json_out_bool(j, "counted", true);
+    json_out_u64(j, "messages", counts.msgs - later);
+    json_out_u64(j, "consumers", consumers);
+}
 
 int api_account_restorable(struct api_call *c)
 {
@@ -109,6 +134,41 @@ int api_account_restorable(struct api_call *c)
     json_out_u64(j, "level", state_level(state));
     json_out_bool(j, "jetstream", account != NULL && account->jetstream);
     json_out_u64(j, "streams", state_stream_count(state, b.account));
-    if (s != NULL && !stream_restoring(s)) json_out_i64(j, "created", s->created_ns);
+    if (s != NULL && !stream_restoring(s)) {
+        json_out_i64(j, "created", s->created_ns);
+        put_kept(j, s, &b);
+    }
     return api_end(c);
+}
+
+/* ---- ACCOUNT.RESTORE.DELETED: the backup records that the account's JWT was deleted ---- */
+
+struct deleted_body {
+    int64_t issued; /* Of the deleted JWT. A newer one stays. */
+};
+static const struct json_in_field deleted_fields[] = {JSON_IN(deleted_body, issued, I64)};
+
+static int deletion_restored(struct api_call *c, const struct apply_result *r)
+{
+    json_out_bool(api_begin(c), "deleted", r->count != 0);
+    return api_end(c);
+}
+
+/* No operator has signed this request, so it never locks out an account that is in use. */
+int api_account_restore_deleted(struct api_call *c)
+{
+    struct deleted_body b = {0};
+    struct text name = c->tokens[0];
+    struct nkey key;
+    if (!API_DECODE(c, deleted_body, deleted_fields, &b)) return JS_INVALID_JSON;
+    if (!nkey_decode(name, &key) || key.kind != 'A' || b.issued < 0 ||
+        b.issued > engine_now(c->engine) / (int64_t)NS_PER_S + ACCOUNT_JWT_AHEAD_S_MAX)
+        return JS_BAD_REQUEST;
+    if (text_equal(name, text_of(c->account->account->name)) ||
+        state_stream_count(c->engine->o.state, name) != 0)
+        return api_refuse(c, JS_STREAM_GENERAL, "the account is in use");
+    const struct command_account_jwt deletion = {
+        .account = name, .issued_s = b.issued, .restored = true};
+    entry_put_account_jwt(propose_open(c->engine->o.group, KIB(1)), &deletion);
+    return api_propose(c, deletion_restored);
 }

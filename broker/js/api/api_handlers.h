@@ -17,6 +17,7 @@ int api_stream_purge_resume(struct api_call *c, const struct session_result *kep
 api_handler api_stream_snapshot;
 api_handler api_stream_restore;
 api_handler api_account_restorable;
+api_handler api_account_restore_deleted;
 api_handler api_message_get;
 api_handler api_message_delete;
 api_handler api_message_redrive;

@@ -243,6 +243,7 @@ struct command_account_jwt {
     struct text account, token; /* An empty token deletes. */
     int64_t issued_s;           /* Of the JWT, or of the order to delete. An older one is ignored. */
     bool only_newer;            /* One of the same second is ignored too. */
+    bool restored;              /* Level 6: a deletion from a backup, with the deleted JWT's time. */
     struct account_limits limits;
 };
 

@@ -48,10 +48,10 @@ void account_jwt_apply(struct apply *a, struct command_account_jwt *c)
     bool known = account_jwt_get(s, c->account, &old), deletes = c->token.bytes == 0;
     if (known && (c->issued_s < old.issued_s || (c->only_newer && c->issued_s == old.issued_s)))
         return;
-    if ((deletes && !known) || !account_jwt_fits(s, c->account, c->token)) return;
-    if (deletes) {
+    if ((deletes && !known && !c->restored) || !account_jwt_fits(s, c->account, c->token)) return;
+    if (deletes && !c->restored) {
         jwt.issued_s = old.issued_s; /* So that a push of the same JWT undoes the deletion. */
-    } else {
+    } else if (!deletes || !known) {
         struct command_account_limits limits = {.account = c->account, .limits = c->limits};
         storage_limits_apply_account(a, &limits);
     }

@@ -7,6 +7,7 @@
 #include "store/state/state.h"
 
 #define ACCOUNT_JWT_BYTES_MAX MIB(32) /* Of all JWTs together. */
+#define ACCOUNT_JWT_AHEAD_S_MAX 600   /* A JWT from the future would block all pushes until then. */
 #define ACCOUNT_JWT_CODE_OLDER 409    /* In the answer to a push that a newer JWT has overtaken. */
 
 /* Both texts end in a NUL, and are valid until the next apply. */

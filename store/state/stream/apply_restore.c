@@ -103,6 +103,13 @@ static void restore_headers(struct stream *s, const struct store_msg *m)
     sources_restore(s, header_find(m->header, SOURCE_HEADER));
 }
 
+/* A message that a schedule fired would hide the cancellation of a schedule on its own subject. */
+static void restore_firing(struct stream *s, const struct store_msg *m)
+{
+    if (s->config.allow_msg_schedules && header_find(m->header, "Nats-Scheduler").bytes != 0)
+        apply_schedule_protect(s, m->subject);
+}
+
 static int restore_message(struct apply *a, struct stream *s, struct reader r)
 {
     struct store_msg m;
@@ -115,6 +122,7 @@ static int restore_message(struct apply *a, struct stream *s, struct reader r)
     int64_t ttl_ns = s->config.allow_msg_ttl && m.header.bytes != 0 ? header_ttl(m.header) : 0;
     /* What is published next is of now: times must not descend, whatever clock the backup is of. */
     if (m.time_ns > a->state->now_ns) m.time_ns = a->state->now_ns;
+    if (state_level(a->state) >= LEVEL_RESTORE_CANCELLED) restore_firing(s, &m);
     store_skip_to(s->store, m.seq - 1);
     apply_publish_store(s, &m, a->payload, ttl_ns);
     if (state_level(a->state) >= LEVEL_RESTORE_ALL) restore_headers(s, &m);

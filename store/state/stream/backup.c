@@ -1,6 +1,7 @@
 /* backup.c - see backup.h. */
 #include "store/state/stream/backup.h"
 
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/config/stream_rules.h"
@@ -144,6 +145,24 @@ bool backup_removed(struct text removals, const struct store_msg *m)
 bool backup_unswept(struct stream *s, const struct store_msg *m)
 {
     return s->apply->sweep_from != 0 && retention_obsolete(s, m->seq, m->subject);
+}
+
+bool backup_leaves_by_itself(struct stream *s, const struct store_msg *m)
+{
+    if (s->config.allow_msg_schedules && header_find(m->header, "Nats-Schedule").bytes != 0)
+        return true;
+    if (s->config.retention == RETENTION_LIMITS) return false;
+    LIST_FOREACH (struct consumer, c, &s->consumer_list, in_stream) {
+        if (!consumer_needs(c, m->seq, m->subject)) continue;
+        if (backup_consumer_lasts(c) && c->config.ack_policy != ACK_POLICY_FLOW) return false;
+    }
+    return s->config.retention == RETENTION_INTEREST || s->apply->sourcing != 0 ||
+           !list_empty(&s->apply->readers);
+}
+
+bool backup_consumer_lasts(const struct consumer *c)
+{
+    return c->config.inactive_threshold_ns == 0 && !c->config.sourcing;
 }
 
 struct stream *backup_origin(const struct stream *s, size_t nth)

@@ -64,6 +64,11 @@ bool backup_removed(struct text removals, const struct store_msg *m);
 /* Returns whether a sweep that is under way would remove the message, which a backup then leaves
  * out too: a restore does not sweep. */
 bool backup_unswept(struct stream *s, const struct store_msg *m);
+/* Returns whether a restored stream loses the message by itself: a schedule that fires, or a
+ * message that only waits for a mirror or source. */
+bool backup_leaves_by_itself(struct stream *s, const struct store_msg *m);
+/* Returns whether the consumer stays until a client deletes it. */
+bool backup_consumer_lasts(const struct consumer *c);
 /* Returns the stream that the nth mirror or source of a stream reads, or NULL. */
 struct stream *backup_origin(const struct stream *s, size_t nth);
 /* Returns the entry time since which an unfinished restore has made no step. Returns INT64_MAX for

@@ -201,6 +201,34 @@ uint64_t dead_letters_move(struct consumer *c, struct reader seqs)
     return moved;
 }
 
+/* Returns true if the letter would replace a later value of its subject, or bring back a deleted
+ * key. Later messages are no obstacle in a stream that keeps them all. */
+static bool outdated(struct stream *to, struct text subject, const struct store_msg *letter)
+{
+    const struct stream_config *config = &to->config;
+    struct store_cursor cursor = {0};
+    struct store_subject row;
+    struct store_msg last;
+    stream_seq seq = 0;
+    if (!text_to_u64(header_find(letter->header, HEADER_PREFIX "Sequence"), &seq)) seq = 0;
+    bool bucket = text_starts(config->name, TEXT("KV_")) && config->retention == RETENTION_LIMITS;
+    bool rolled_up =
+        config->allow_rollup_hdrs && header_find(letter->header, "Nats-Rollup").bytes != 0;
+    if (!apply_read(store_subject_get(to->store, subject, &row))) return bucket;
+    if (!apply_read(store_get(to->store, row.last, &cursor, &last))) {
+        store_cursor_close(&cursor);
+        return true;
+    }
+    /* The time tells in a stream that was created again. */
+    bool later = row.last > seq || last.time_ns > letter->time_ns;
+    rolled_up |= config->allow_rollup_hdrs && header_find(last.header, "Nats-Rollup").bytes != 0;
+    store_cursor_close(&cursor);
+    if (bucket) return later || row.last != seq;
+    int64_t most = config->max_msgs_per_subject;
+    bool evicts = most > 0 && row.count >= (uint64_t)most && !config->discard_new_per_subject;
+    return later && (rolled_up || evicts || config->allow_msg_counter);
+}
+
 void dead_letters_redrive(struct apply *a, struct stream *s, const struct command_msg_delete *c)
 {
     struct store_msg m;
@@ -216,6 +244,11 @@ void dead_letters_redrive(struct apply *a, struct stream *s, const struct comman
         (void)apply_fail(a, JS_STREAM_GENERAL, "the message is no dead letter of that subject");
         return;
     }
+    bool checks = state_level(a->state) >= LEVEL_REDRIVE_CHECKS;
+    if (checks && !dead_letters_is(a->state, m.header)) {
+        (void)apply_fail(a, JS_STREAM_GENERAL, "a client published it, so it is no dead letter");
+        return;
+    }
     struct text name = header_find(m.header, HEADER_PREFIX "Stream");
     struct stream *to = name.bytes == 0 ? NULL : state_stream(a->state, s->account, name);
     if (to == NULL || to->apply->restoring || to->config.mirror_count != 0) {
@@ -223,10 +256,14 @@ void dead_letters_redrive(struct apply *a, struct stream *s, const struct comman
                          "its stream is missing, a mirror, or being restored");
         return;
     }
-    /* A client can forge a letter, and the API has checked only its right to the subject. */
+    /* A letter may come from a restore, and the API has checked only the right to its subject. */
     bool renames = to->config.source_count + to->config.transform_count != 0;
     if (!renames && stream_taking(s, c->redrive) != to) {
         (void)apply_fail(a, JS_STREAM_GENERAL, "its stream does not take its subject");
+        return;
+    }
+    if (checks && outdated(to, c->redrive, &m)) {
+        (void)apply_fail(a, JS_STREAM_GENERAL, "its subject has a newer value, or was deleted");
         return;
     }
     /* The message is no dead letter any more, so a restore or a mirror would act on these lines. */

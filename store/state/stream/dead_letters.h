@@ -13,7 +13,7 @@ struct apply;
 struct needs;
 
 /* Marks a published message that has a dead letter's headers. Its id, rollup or schedule did have
- * an effect, so it is no dead letter for dead_letters_is. */
+ * an effect, so it is no dead letter for dead_letters_is, and a redrive refuses it. */
 #define DEAD_LETTERS_PUBLISHED "Gannet-Dead-Published"
 
 /* Returns true if the consumer has a dead-letter subject, and the feature level allows it. */

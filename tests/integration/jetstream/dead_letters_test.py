@@ -241,22 +241,70 @@ def test_a_release_s_consumers_with_such_keys_still_open(env, release, end):
     assert messages(c, "DEAD") == 1
 
 
-def test_redrive_refuses_a_letter_that_names_a_foreign_stream(env):
+def redrive_one(client, seq, subject):
+    return client.api("STREAM.MSG.REDRIVE.DEAD", {"seq": seq, "subject": subject})
+
+
+def test_redrive_refuses_a_letter_whose_stream_gave_up_its_subject(env):
     _, c = started(env)
     for name in ("DEAD", "S"):
         stream(c, name)
-    c.js_pub("DEAD.x", b"x", headers={"Gannet-Dead-Stream": "S", "Gannet-Dead-Subject": "mine"})
+    consumer(c, "S", "w", metadata=DEAD)
+    terminate_all(c, ["S.a"])
+    c.api("STREAM.UPDATE.S", {"name": "S", "subjects": ["other"]})
     with pytest.raises(natsraw.ApiError, match="does not take"):
-        c.api("STREAM.MSG.REDRIVE.DEAD", {"seq": 1, "subject": "mine"})
-    assert (messages(c, "DEAD"), messages(c)) == (1, 0)
+        redrive_one(c, 1, "S.a")
+    assert (messages(c, "DEAD"), messages(c)) == (1, 1)
+
+
+def test_redrive_trusts_no_letter_that_a_client_published(env):
+    node, c = started(env)
+    for name in ("DEAD", "S"):
+        stream(c, name)
+    values = {"Reason": "terminated", "Stream": "S", "Sequence": "1", "Subject": "S.a", "Consumer": "w"}
+    for omitted in ("", "Reason"):
+        c.js_pub("DEAD.x", b"x", headers={f"Gannet-Dead-{k}": v for k, v in values.items() if k != omitted})
+    for seq in (1, 2):
+        with pytest.raises(natsraw.ApiError, match="a client published it"):
+            redrive_one(c, seq, "S.a")
+    said = backups.tool(env, "redrive", "DEAD", "--all", "--server", f"nats://127.0.0.1:{node.port}")
+    assert "message 1 stays: a client published it" in said
+    assert (messages(c, "DEAD"), messages(c)) == (2, 0)
+
+
+@pytest.mark.parametrize(
+    ("name", "config", "headers", "refused"),
+    [
+        ("KV_b", {"max_msgs_per_subject": 5}, None, True),
+        ("S", {"max_msgs_per_subject": 1}, None, True),
+        ("S", {"allow_rollup_hdrs": True}, {"Nats-Rollup": "sub"}, True),
+        ("S", {"max_msgs_per_subject": 5}, None, False),
+    ],
+)
+def test_redrive_overwrites_no_newer_value(env, name, config, headers, refused):
+    _, c = started(env)
+    stream(c, "DEAD")
+    stream(c, name, **config)
+    consumer(c, name, "w", metadata=DEAD)
+    changed, same, purged = (f"{name}.{key}" for key in ("changed", "same", "purged"))
+    terminate_all(c, [changed, same, purged], name)
+    c.js_pub(changed, b"new", headers=headers)
+    c.api(f"STREAM.PURGE.{name}", {"filter": purged})
+    for seq, subject, stays in ((1, changed, refused), (2, same, False), (3, purged, name == "KV_b")):
+        with pytest.raises(natsraw.ApiError, match="newer value") if stays else contextlib.nullcontext():
+            redrive_one(c, seq, subject)
+    last = c.api(f"STREAM.MSG.GET.{name}", {"last_by_subj": changed})["message"]
+    assert base64.b64decode(last["data"]) == (b"new" if refused else changed.encode())
 
 
 def test_a_redriven_message_has_its_ttl_again(env):
     _, c = started(env)
-    stream(c, "DEAD", allow_msg_ttl=True)
-    stream(c, "S", allow_msg_ttl=True)
-    c.js_pub("DEAD.x", b"x", headers={"Gannet-Dead-Stream": "S", "Gannet-Dead-Subject": "S.a", "Nats-TTL": "4"})
-    c.api("STREAM.MSG.REDRIVE.DEAD", {"seq": 1, "subject": "S.a"})
+    stream(c, "DEAD")
+    stream(c, "S", allow_msg_ttl=True, retention="workqueue")
+    consumer(c, "S", "w", metadata=DEAD)
+    c.js_pub("S.a", b"x", headers={"Nats-TTL": "4"})
+    answer(c, b"+TERM")
+    redrive_one(c, 1, "S.a")
     eventually(lambda: messages(c) == 0, 30)
 
 

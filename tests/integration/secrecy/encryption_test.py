@@ -220,6 +220,15 @@ def test_key_file_serves_backup_verify_restore_salvage_and_doctor(env):
     assert planted.found(node.store, texts) | planted.found(folder[1], texts) == set()
 
 
+def test_key_file_never_gives_a_clear_backup(env):
+    node = single(env)
+    texts = plant(node)
+    words = ("backup", "--server", backups.url(node), "--dir", f"{env.folder}/backup")
+    said = backups.tool(env, *words, "--key-file", env.file("key", OLD), status=EXIT_KEY)
+    assert "does not encrypt its store" in said
+    assert planted.found(words[-1], texts) == set()
+
+
 def test_prev_key_file_and_the_variables_of_ocis(env):
     node = ocis_node(env, GANNET_STORE_KEY=OLD).start().wait_jetstream()
     node.store = f"{node.folder}/data/nats"

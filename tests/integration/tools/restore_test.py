@@ -229,3 +229,49 @@ def test_a_snapshot_fails_if_the_replaced_values_exceed_the_budget(env, folder):
     create(client, "S", subjects=["s.*"], max_msgs_per_subject=1)
     write_keys(client, 80, bytes(100_000))
     assert snapshot_while(client, lambda: write_keys(client, 80, b"new"))[2] == 500
+
+
+@pytest.mark.parametrize(
+    ("mistake", "body"),
+    [("STREAM.PURGE.ORDERS", None), ("STREAM.MSG.DELETE.ORDERS", {"seq": 7}), ("CONSUMER.DELETE.ORDERS.idle", None)],
+)
+def test_resume_does_not_take_a_stream_that_lost_something_for_restored(env, folder, mistake, body):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    backups.add_orders(client)
+    create(client, "BRIEF", max_age=3 * 10**9)
+    client.js_pub("BRIEF", b"expires")
+    back_up(env, node, folder)
+    client.js_pub("orders.1", b"later")
+    add_consumer(client, "ORDERS", "later")
+    eventually(lambda: count(client, "BRIEF") == 0, 30)
+    assert "2 already there" in restore(env, node, folder, "--resume")
+    client.api(mistake, body)
+    assert "stream ORDERS of account A was not restored" in restore(env, node, folder, "--resume", status=1)
+    client.api("STREAM.DELETE.ORDERS")
+    restore(env, node, folder, "--resume")
+    assert count(client, "ORDERS") == 17
+
+
+def test_a_cancelled_schedule_stays_cancelled(env, folder):
+    [old], [new] = backups.start(env, "old"), backups.start(env, "new")
+    client = login(old)
+    create(client, "S", subjects=["s.*"], allow_msg_schedules=True)
+
+    def schedule(subject, when, target):
+        client.js_pub(subject, b"x", headers={"Nats-Schedule": when, "Nats-Schedule-Target": target})
+
+    def fired():
+        return client.api("STREAM.INFO.S", {"subjects_filter": "s.*"})["state"]["subjects"]
+
+    schedule("s.a", "@every 2s", "s.never")
+    client.js_pub("s.a", b"cancels")
+    schedule("s.b", "@at 2020-01-01T00:00:00Z", "s.a")
+    eventually(lambda: fired()["s.a"] == 3, 30)
+    before = fired().get("s.never")
+    back_up(env, old, folder)
+    restore(env, new, folder)
+    client = login(new)
+    schedule("s.c", "@every 2s", "s.clock")
+    eventually(lambda: fired().get("s.clock", 0) >= 2, 30)
+    assert fired().get("s.never") == before
