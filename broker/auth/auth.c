@@ -4,43 +4,9 @@
 
 #include "broker/auth/auth_impl.h"
 #include "broker/auth/auth_wait.h"
-#include "broker/auth/callout/callout.h"
-#include "broker/auth/issuers/issuer_keys.h"
-#include "broker/auth/issuers/issuer_login.h"
 #include "cluster/net/tls_conf.h"
 #include "cluster/net/tls_names.h"
 #include "store/base/base64.h"
-
-struct auth *auth_new(struct env *env,
-                      const struct broker_options *o,
-                      struct router *router,
-                      struct wheel *wheel)
-{
-    struct auth *a = check_alloc(sizeof *a);
-    *a = (struct auth){
-        .env = env, .o = o, .router = router, .wheel = wheel, .seed = env_random(env)};
-    a->passwords = password_queue_new(env);
-    list_init(&a->key_sources);
-    a->beside_callout = permissions_new();
-    callout_deny_subjects(a->beside_callout, false);
-    issuer_keys_reload(a);
-    return a;
-}
-
-void auth_use_resolver(struct auth *a, struct resolver *r)
-{
-    a->resolver = r;
-}
-
-void auth_free(struct auth *a)
-{
-    if (a == NULL) return;
-    password_queue_free(a->passwords);
-    callout_free(a->callout);
-    permissions_free(a->beside_callout);
-    issuer_keys_close(a);
-    free(a);
-}
 
 void auth_wipe(const struct auth_credentials *given)
 {
@@ -99,15 +65,15 @@ void auth_nonce(struct auth *a, char *out)
 }
 
 /* Do the users of leafnodes.authorization replace all other logins for this type of connection? */
-static bool leaf_overrides(const struct auth *a, unsigned type)
+bool auth_leaf_overrides(const struct auth *a, unsigned type)
 {
     return auth_is_link(type) && a->o->leaf.user_count != 0;
 }
 
 static const struct broker_user *users_for(const struct auth *a, unsigned type, size_t *count)
 {
-    *count = leaf_overrides(a, type) ? a->o->leaf.user_count : a->o->user_count;
-    return leaf_overrides(a, type) ? a->o->leaf.users : a->o->users;
+    *count = auth_leaf_overrides(a, type) ? a->o->leaf.user_count : a->o->user_count;
+    return auth_leaf_overrides(a, type) ? a->o->leaf.users : a->o->users;
 }
 
 static const struct broker_user *
@@ -293,8 +259,7 @@ static bool shows_nothing(const struct auth_request *r)
            r->given.jwt.bytes == 0;
 }
 
-/* Returns the user of the config that a request claims to be, or NULL. */
-static const struct broker_user *claimed_user(const struct auth *a, const struct auth_request *r)
+const struct broker_user *auth_claimed_user(const struct auth *a, const struct auth_request *r)
 {
     const struct broker_user *anonymous = a->o->websocket.no_auth_user;
     if (r->type != CLAIMS_WEBSOCKET || anonymous == NULL) anonymous = a->o->no_auth_user;
@@ -303,16 +268,10 @@ static const struct broker_user *claimed_user(const struct auth *a, const struct
                                     : user_find(a, r->type, r->given.user, false);
 }
 
-static bool is_delegated(const struct auth *a, unsigned type, const struct broker_user *user)
+bool auth_is_delegated(const struct auth *a, unsigned type, const struct broker_user *user)
 {
-    if (leaf_overrides(a, type)) return false;
+    if (auth_leaf_overrides(a, type)) return false;
     return a->o->callout.issuer != NULL && (user == NULL || !user->skips_callout);
-}
-
-enum auth_verdict auth_delegate(struct auth *a, struct auth_request *r, enum auth_verdict verdict)
-{
-    if (!is_delegated(a, r->type, verdict == AUTH_OK ? r->identity.user : NULL)) return verdict;
-    return callout_start(a, r, a->o->callout.account);
 }
 
 enum auth_verdict
@@ -322,24 +281,21 @@ auth_log_in_as(struct auth *a, struct auth_request *r, const char *user, enum au
     return r->identity.user == NULL ? AUTH_DENIED : type_verdict(r, AUTH_OK);
 }
 
-enum auth_verdict auth_check(struct auth *a, struct auth_request *r)
+void auth_begin(const struct auth *a, struct auth_request *r)
 {
-    return auth_decide(a, r, AUTH_NOT_WAITED);
-}
-
-enum auth_verdict auth_decide(struct auth *a, struct auth_request *r, enum auth_waited waited)
-{
-    const struct broker_options *o = a->o;
-    enum auth_verdict verdict;
     r->identity = identity_of(a, NULL, AUTH_NOBODY);
     r->unknown = r->unavailable = false;
     r->why = r->subject = NULL;
-    if (o->operator_mode) return auth_jwt_check(a, r, waited);
-    if (leaf_overrides(a, r->type))
-        return r->given.nkey.bytes != 0 ? check_nkey(a, r) : check_user(a, r);
-    if (issuer_login_check(a, r, waited, &verdict)) return verdict;
-    if (o->callout.issuer != NULL && is_delegated(a, r->type, claimed_user(a, r)))
-        return callout_start(a, r, o->callout.account);
+}
+
+enum auth_verdict auth_check_leaf_user(struct auth *a, struct auth_request *r)
+{
+    return r->given.nkey.bytes != 0 ? check_nkey(a, r) : check_user(a, r);
+}
+
+enum auth_verdict auth_check_config(struct auth *a, struct auth_request *r)
+{
+    const struct broker_options *o = a->o;
     r->identity.type = r->type;
     if (r->type == CLAIMS_WEBSOCKET && auth_websocket_overrides(a)) return check_websocket(a, r);
     bool ws = r->type == CLAIMS_WEBSOCKET && o->websocket.no_auth_user != NULL;
@@ -401,34 +357,36 @@ enum auth_verdict auth_check_mapped(struct auth *a, struct auth_request *r)
     return has_password(user) ? check_secret(a, r, user->password, r->given.password) : AUTH_OK;
 }
 
-static bool
-token_again(const struct auth *a, const struct auth_identity *before, struct auth_identity *now)
+static bool token_again(const struct auth *a,
+                        const char *name,
+                        const struct auth_identity *before,
+                        struct auth_identity *now)
 {
-    const char *name = issuer_login_user(a, before->secret);
     const struct broker_user *user = name == NULL ? NULL : user_find(a, 0, text_of(name), false);
-    if (user == NULL || leaf_overrides(a, before->type)) return false;
+    if (user == NULL || auth_leaf_overrides(a, before->type)) return false;
     now->user = user;
     now->permissions = user->permissions;
     return user->account == before->account && type_allowed(user, before->type);
 }
 
-bool auth_again(const struct auth *a,
-                struct text user,
-                const struct auth_identity *before,
-                struct auth_identity *now)
+bool auth_identity_again(const struct auth *a,
+                         struct text user,
+                         const char *issuer_user,
+                         const struct auth_identity *before,
+                         struct auth_identity *now)
 {
     *now = *before;
-    if (before->method == AUTH_CALLOUT && leaf_overrides(a, before->type)) return false;
+    if (before->method == AUTH_CALLOUT && auth_leaf_overrides(a, before->type)) return false;
     if (before->claims != NULL)
         return auth_jwt_again(a, before, now) && now->account == before->account;
-    if (before->method == AUTH_ISSUER) return token_again(a, before, now);
+    if (before->method == AUTH_ISSUER) return token_again(a, issuer_user, before, now);
     *now = identity_of(a, user_again(a, before->type, user, before->method), before->method);
     now->type = before->type;
     place_leaf(a, now);
-    if (leaf_overrides(a, now->type) && (now->user == NULL || now->method == AUTH_DEFAULT))
+    if (auth_leaf_overrides(a, now->type) && (now->user == NULL || now->method == AUTH_DEFAULT))
         return false;
     if (a->o->operator_mode || now->account != before->account) return false;
-    if (is_delegated(a, now->type, now->user)) return false;
+    if (auth_is_delegated(a, now->type, now->user)) return false;
     const struct broker_websocket *w = &a->o->websocket;
     bool overridden = before->type == CLAIMS_WEBSOCKET && auth_websocket_overrides(a);
     if (overridden != (before->method == AUTH_WEBSOCKET)) return false;
@@ -450,12 +408,4 @@ bool auth_again(const struct auth *a,
         break;
     }
     return now->user != NULL && now->secret == before->secret && type_allowed(now->user, now->type);
-}
-
-void auth_pending_again(const struct auth *a, struct text user, struct auth_request *r)
-{
-    struct auth_identity now;
-    if (r->wait != NULL) return; /* It is judged by the config of the moment when the wait ends. */
-    if (!auth_again(a, user, &r->identity, &now)) r->unknown = true; /* the worker doesn't look */
-    r->identity = now;
 }

@@ -7,9 +7,8 @@
 #include <stdio.h>
 
 #include "broker/auth/auth_impl.h"
-#include "broker/auth/callout/callout.h"
+#include "broker/auth/callout_subjects.h"
 #include "broker/auth/claims_template.h"
-#include "broker/auth/resolver/resolver.h"
 #include "store/base/logger.h"
 
 static bool signature_good(const struct auth_request *r, const struct claims_user *u)
@@ -17,7 +16,7 @@ static bool signature_good(const struct auth_request *r, const struct claims_use
     return r->nonce != NULL && nkey_verify(&u->jwt.subject, text_of(r->nonce), r->given.signature);
 }
 
-static struct text account_key(const struct claims_user *u)
+struct text auth_jwt_account_key(const struct claims_user *u)
 {
     return u->issuer_account.bytes != 0 ? u->issuer_account : u->jwt.issuer_text;
 }
@@ -25,7 +24,7 @@ static struct text account_key(const struct claims_user *u)
 /* The account that a user's JWT names, as far as it is known here. */
 static struct account *account_of(const struct auth *a, const struct claims_user *u)
 {
-    struct account *account = accounts_get(a->o->accounts, account_key(u));
+    struct account *account = accounts_get(a->o->accounts, auth_jwt_account_key(u));
     return account == NULL || account->claims == NULL ? NULL : account;
 }
 
@@ -184,14 +183,14 @@ bool auth_jwt_again(const struct auth *a, const struct auth_identity *before, st
 bool auth_jwt_admit(struct auth *a,
                     struct auth_request *r,
                     const struct auth_identity *shown,
-                    const char *host)
+                    const char *host,
+                    struct text *unknown)
 {
     struct auth_identity now;
     r->why = judge(a, shown, &now);
     if (r->why == NULL && !claims_user_from(shown->claims, host)) r->why = "not from this address";
     if (r->why == NULL) r->identity = now;
-    if (now.account == NULL && now.method == AUTH_CALLOUT)
-        r->unavailable = resolver_lacks(a->resolver, account_key(shown->claims));
+    if (now.account == NULL && unknown != NULL) *unknown = auth_jwt_account_key(shown->claims);
     return r->why == NULL;
 }
 
@@ -202,34 +201,25 @@ static void log_unused(void *ctx, const char *line, bool label)
     if (!label) LOG_CODE(WRN, LOG_CONFIG, "%s", line);
 }
 
-enum auth_verdict auth_jwt_check(struct auth *a, struct auth_request *r, enum auth_waited waited)
+enum auth_verdict auth_jwt_check(struct auth *a,
+                                 struct auth_request *r,
+                                 struct claims_user *claims,
+                                 struct text token,
+                                 enum auth_waited waited)
 {
-    struct auth_identity shown = {.method = AUTH_JWT, .type = r->type};
-    struct text token = r->given.jwt;
-    /* r->done is NULL for a connection that has sent no CONNECT. */
-    if (token.bytes == 0 && r->done != NULL && a->o->default_jwt != NULL)
-        token = text_of(a->o->default_jwt);
-    r->identity.method = AUTH_JWT;
-    r->why = "no user JWT";
-    if (token.bytes == 0 || claims_user_open(token, &shown.claims, &r->why) != 0)
-        return AUTH_DENIED;
-    if (a->resolver != NULL && waited == AUTH_NOT_WAITED &&
-        resolver_await(a->resolver, a, r, account_key(shown.claims))) {
-        claims_user_free(shown.claims);
-        return AUTH_PENDING;
-    }
+    struct auth_identity shown = {.method = AUTH_JWT, .type = r->type, .claims = claims};
     /* Without an answer, the JWTs that this node has decide. They cannot prove that there is none. */
     r->unavailable = a->resolver != NULL && waited != AUTH_WAITED_FRESH && account_of(a, shown.claims) == NULL;
     shown.signed_nonce = signature_good(r, shown.claims);
     shown.claims->token = arena_text(&shown.claims->jwt.arena, token);
-    bool admitted = auth_jwt_admit(a, r, &shown, r->given.host == NULL ? "" : r->given.host);
+    bool admitted = auth_jwt_admit(a, r, &shown, r->given.host == NULL ? "" : r->given.host, NULL);
     if (admitted && !is_sentinel(&r->identity)) {
         claims_table_report(&shown.claims->jwt, &a->reported, log_unused, NULL);
         return AUTH_OK;
     }
     (void)snprintf(a->subject, sizeof a->subject, "%s", shown.claims->jwt.subject_text.at);
     claims_user_free(shown.claims);
-    if (admitted) return callout_start(a, r, r->identity.account);
+    if (admitted) return AUTH_PENDING;
     r->subject = a->subject;
     return AUTH_DENIED;
 }

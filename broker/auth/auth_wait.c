@@ -77,7 +77,7 @@ void auth_retry_resume(struct auth_retry *retry, bool fresh)
     struct auth *a = retry->wait.auth;
     struct auth_request *r = auth_wait_end(&retry->wait);
     r->given = retry->saved;
-    enum auth_verdict verdict = auth_decide(a, r, fresh ? AUTH_WAITED_FRESH : AUTH_WAITED_IN_VAIN);
+    enum auth_verdict verdict = a->decide(a, r, fresh ? AUTH_WAITED_FRESH : AUTH_WAITED_IN_VAIN);
     r->given = (struct auth_credentials){0};
     retry_free(&retry->wait);
     if (verdict != AUTH_PENDING) r->done(r, verdict);

@@ -16,6 +16,7 @@
 #include "broker/auth/auth_impl.h"
 #include "broker/auth/auth_wait.h"
 #include "broker/auth/callout/callout_message.h"
+#include "broker/auth/resolver/resolver.h"
 #include "broker/core/router.h"
 
 #define RESEND_NS (100 * NS_PER_MS)
@@ -153,8 +154,10 @@ static void verify_done(struct env_job *job)
                                             .signed_nonce = true,
                                             .callout_account = c->account};
         r->why = answer_wrong(c);
-        bool accepted =
-            r->why == NULL && auth_jwt_admit(c->callout->auth, r, &shown, c->message.host);
+        struct auth *a = c->callout->auth;
+        struct text unknown = {0};
+        bool accepted = r->why == NULL && auth_jwt_admit(a, r, &shown, c->message.host, &unknown);
+        if (unknown.bytes != 0) r->unavailable = resolver_lacks(a->resolver, unknown);
         if (accepted) c->message.user = NULL;
         r->done(r, accepted ? AUTH_OK : AUTH_DENIED);
     }
@@ -244,13 +247,4 @@ void callout_free(struct callout *c)
     map_free(&c->inboxes);
     explicit_bzero(&c->keys, sizeof c->keys);
     free(c);
-}
-
-void callout_deny_subjects(struct permissions *p, bool is_service)
-{
-    (void)permissions_add(p, PERMISSIONS_PUB_DENY, TEXT(CALLOUT_SUBJECT));
-    if (is_service) return;
-    (void)permissions_add(p, PERMISSIONS_SUB_DENY, TEXT(CALLOUT_SUBJECT));
-    (void)permissions_add(p, PERMISSIONS_PUB_DENY, TEXT(CALLOUT_INBOX ">"));
-    (void)permissions_add(p, PERMISSIONS_SUB_DENY, TEXT(CALLOUT_INBOX ">"));
 }

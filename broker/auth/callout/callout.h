@@ -3,9 +3,7 @@
 #pragma once
 
 #include "broker/auth/auth.h"
-
-#define CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
-#define CALLOUT_INBOX "$SYS._INBOX."
+#include "broker/auth/callout_subjects.h"
 
 struct callout;
 
@@ -13,6 +11,3 @@ struct callout;
 enum auth_verdict callout_start(struct auth *a, struct auth_request *r, struct account *account);
 /* Accepts NULL. No login may be waiting. */
 void callout_free(struct callout *c);
-/* Denies the callout's subjects: nobody publishes requests, and only the service reads or answers
- * them. */
-void callout_deny_subjects(struct permissions *p, bool is_service);
