@@ -3,7 +3,7 @@
  * Client libraries do not repeat a request that was in flight when the connection closed. So the
  * node first withholds a client's answers for a moment, which brings its callers to a wait, and
  * only then closes the connection. The answers follow the client to its new node
- * (parked_answers.h). */
+ * (core/answers.h). */
 #include "broker/lame_duck.h"
 
 #include "broker/client/conn.h"
@@ -90,7 +90,10 @@ static void lame_duck_grace_over(struct env_timer *t)
 void lame_duck_start(struct lame_duck *d)
 {
     bool alone = !has_clients(d); /* then nobody is waited for */
-    if (d->has_peers) parked_answers_start(&d->parked, d->listener->o.router);
+    if (d->has_peers) {
+        answers_init(&d->parked, d->listener->o.router, 0);
+        answers_keep_unheard(&d->parked);
+    }
     env_timer_init(d->o->env, &d->timer, lame_duck_grace_over);
     env_timer_start(&d->timer, alone ? 0 : d->o->lame_duck_grace_ns);
 }
@@ -98,5 +101,5 @@ void lame_duck_start(struct lame_duck *d)
 void lame_duck_stop(struct lame_duck *d)
 {
     if (d->o != NULL) env_timer_stop(&d->timer);
-    parked_answers_stop(&d->parked);
+    answers_close(&d->parked);
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/client/listener.h"
-#include "broker/parked_answers.h"
+#include "broker/core/answers.h"
 
 struct lame_duck {
     const struct broker_options *o;
@@ -15,7 +15,7 @@ struct lame_duck {
     uint64_t step_ns;
     uint64_t next;        /* cid of the next client to disconnect */
     struct mono deadline; /* end of the wait for the last clients to reconnect */
-    struct parked_answers parked;
+    struct answers parked;
 };
 
 /* Starts the grace period, after which the first client is disconnected. The caller sets the

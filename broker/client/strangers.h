@@ -3,7 +3,7 @@
  * tells whoever comes. Thread: loop. */
 #pragma once
 
-#include "broker/broker.h"
+#include "broker/core/broker_options.h"
 #include "cluster/net/sock.h"
 
 struct stranger_port {

@@ -2,7 +2,7 @@
  * Pure. Parsing by libhttp-parser. Source: RFC 6455, 4.2; protocol reference, 3.3. */
 #pragma once
 
-#include "broker/broker.h"
+#include "broker/core/broker_options.h"
 #include "store/base/slice.h"
 #include "store/base/writer.h"
 

@@ -1,6 +1,11 @@
 /* answers.c - see answers.h. */
 #include "broker/core/answers.h"
 
+#include <stdlib.h>
+
+#define UNHEARD_BYTES_MAX MIB(64) /* Further answers are dropped, and their requests time out. */
+#define NODES_MAX 16              /* Nodes with subscribers of an inbox that are looked at. */
+
 struct message answers_no_responders(const struct message *request, char *room)
 {
     char *to = room;
@@ -11,4 +16,108 @@ struct message answers_no_responders(const struct message *request, char *room)
                             .subject = request->reply,
                             .header = {.at = room, .bytes = (size_t)(to - room)},
                             .answer = true};
+}
+
+/* ---- answers that wait ---- */
+
+struct waiting_answer {
+    struct list_node node;
+    struct answers *owner;
+    struct router_watch watch;
+    struct mono until;
+    struct message message;
+    char bytes[]; /* The subject, the header and the body. */
+};
+
+static size_t waiting_bytes(const struct message *m)
+{
+    return sizeof(struct waiting_answer) + m->subject.bytes + m->header.bytes + m->body.bytes;
+}
+
+static void waiting_free(struct waiting_answer *w)
+{
+    CHECK(w->owner->bytes >= waiting_bytes(&w->message));
+    w->owner->bytes -= waiting_bytes(&w->message);
+    router_unwatch(w->owner->router, &w->watch);
+    list_remove(&w->node);
+    free(w);
+}
+
+/* Returns false if the inbox has no subscriber yet. If its subscriber is a client that is moving
+ * away, answers_keep_unheard gets the answer back. */
+static bool try_send(const struct answers *a, const struct message *m)
+{
+    struct router_node nodes[NODES_MAX];
+    size_t count = router_interest(a->router, m->account, m->subject, nodes, NODES_MAX);
+    for (size_t i = 0; i < count && i < NODES_MAX; i++) {
+        if (a->node != 0 && nodes[i].node != a->node) continue;
+        const struct router_inbound here = {.local = true};
+        (void)router_publish_inbound(a->router, m, a->node != 0 ? &here : NULL);
+        return true;
+    }
+    return false;
+}
+
+static void on_interest(struct router_watch *watch)
+{
+    struct waiting_answer *w = CONTAINER_OF(watch, struct waiting_answer, watch);
+    if (try_send(w->owner, &w->message)) waiting_free(w);
+}
+
+static void keep(struct answers *a, const struct message *m, struct mono until)
+{
+    struct waiting_answer *w = check_alloc(waiting_bytes(m));
+    char *at = w->bytes;
+    w->owner = a;
+    w->until = until;
+    w->message = (struct message){.account = m->account, .answer = true};
+    w->message.subject = text_copy_to(&at, m->subject);
+    w->message.header = text_copy_to(&at, m->header);
+    w->message.body = text_copy_to(&at, m->body);
+    w->watch = (struct router_watch){
+        .account = m->account, .subject = w->message.subject, .changed = on_interest};
+    a->bytes += waiting_bytes(m);
+    list_push_back(&a->waiting, &w->node);
+    router_watch(a->router, &w->watch);
+}
+
+void answers_init(struct answers *a, struct router *router, node_id node)
+{
+    *a = (struct answers){.router = router, .node = node};
+    list_init(&a->waiting);
+}
+
+void answers_send(struct answers *a, const struct message *m, struct mono until)
+{
+    CHECK(m->answer && m->reply.bytes == 0);
+    if (!try_send(a, m)) keep(a, m, until);
+}
+
+static void on_unheard(void *ctx, const struct message *m)
+{
+    struct answers *a = ctx;
+    if (a->bytes + waiting_bytes(m) <= UNHEARD_BYTES_MAX) keep(a, m, (struct mono){UINT64_MAX});
+}
+
+void answers_keep_unheard(struct answers *a)
+{
+    a->keeps_unheard = true;
+    router_on_unheard(a->router, on_unheard, a);
+}
+
+void answers_expire(struct answers *a, struct mono now)
+{
+    LIST_FOREACH_SAFE (struct waiting_answer, w, &a->waiting, node) {
+        if (w->until.ns > now.ns) return;
+        waiting_free(w);
+    }
+}
+
+void answers_close(struct answers *a)
+{
+    if (a->router == NULL) return;
+    if (a->keeps_unheard) router_on_unheard(a->router, NULL, NULL);
+    answers_expire(a, (struct mono){UINT64_MAX});
+    CHECK(a->bytes == 0);
+    a->router = NULL;
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/core/answers.h"
 #include "broker/js/api/api.h"
 #include "broker/js/stream/publish.h"
 
@@ -11,8 +12,9 @@
 #define KEPT_BYTES_MAX MIB(4)
 
 struct reply_rescue {
-    struct list origins, orphans;
-    size_t bytes;
+    struct list origins;
+    size_t bytes;           /* Of the origins' answers. */
+    struct answers orphans; /* Those of lost nodes. Each node serves only its own clients. */
 };
 
 /* The kept answers of one node's incarnation, oldest first. */
@@ -24,56 +26,34 @@ struct origin_answers {
 };
 
 struct kept_answer {
-    struct list_node node; /* In its origin's list, or among the orphans. */
+    struct list_node node;
     struct engine *engine;
     uint64_t batch;
     uint64_t until_ns;
-    bool orphan;
-    struct router_watch watch; /* Has the account and the inbox. */
-    struct text body;
+    struct account *account;
+    struct text inbox, body;
     char bytes[];
 };
 
 static size_t answer_bytes(const struct kept_answer *k)
 {
-    return sizeof *k + k->watch.subject.bytes + k->body.bytes;
+    return sizeof *k + k->inbox.bytes + k->body.bytes;
 }
 
 static void answer_free(struct kept_answer *k)
 {
-    if (k->orphan) router_unwatch(k->engine->o.router, &k->watch);
     k->engine->rescue->bytes -= answer_bytes(k);
     list_remove(&k->node);
     free(k);
 }
 
-/* Sends the answer if its client is connected here. Each node serves only its own clients. */
-static void orphan_try(struct router_watch *w)
-{
-    struct kept_answer *k = CONTAINER_OF(w, struct kept_answer, watch);
-    struct engine *e = k->engine;
-    struct router_node nodes[JS_NODES_MAX];
-    size_t count = router_interest(e->o.router, w->account, w->subject, nodes, JS_NODES_MAX);
-    for (size_t i = 0; i < count && i < JS_NODES_MAX; i++) {
-        if (nodes[i].node != e->o.self) continue;
-        struct message m = {
-            .account = w->account, .subject = w->subject, .body = k->body, .answer = true};
-        (void)router_publish_inbound(e->o.router, &m, &(struct router_inbound){.local = true});
-        answer_free(k);
-        return;
-    }
-}
-
 static void orphan_begin(struct kept_answer *k)
 {
     struct engine *e = k->engine;
-    list_remove(&k->node);
-    list_push_back(&e->rescue->orphans, &k->node);
-    k->orphan = true;
-    k->until_ns = env_mono(e->o.env).ns + ORPHAN_NS;
-    k->watch.changed = orphan_try;
-    router_watch(e->o.router, &k->watch);
-    orphan_try(&k->watch);
+    const struct message m = {
+        .account = k->account, .subject = k->inbox, .body = k->body, .answer = true};
+    answers_send(&e->rescue->orphans, &m, (struct mono){env_mono(e->o.env).ns + ORPHAN_NS});
+    answer_free(k);
 }
 
 /* Drops the first answers of a list: those that are too old, or of batches up to `batch`. */
@@ -120,7 +100,8 @@ answer_new(struct engine *e, struct account *a, const struct state_reply *reply,
     k->engine = e;
     k->batch = reply->batch;
     k->until_ns = env_mono(e->o.env).ns + KEEP_NS;
-    k->watch = (struct router_watch){.account = a, .subject = text_copy_to(&at, to)};
+    k->account = a;
+    k->inbox = text_copy_to(&at, to);
     k->body = text_copy_to(&at, body);
     e->rescue->bytes += answer_bytes(k);
     return k;
@@ -135,7 +116,8 @@ void reply_rescue_keep(void *engine, const struct state_reply *reply)
     struct origin_answers *o = origin_of(e, reply->origin, reply->incarnation);
     drop_front(&o->answers, 0, reply->note.answered);
     struct account *a = accounts_get(e->o.accounts, reply->note.account);
-    if (a == NULL || reply->note.to.bytes == 0 || e->rescue->bytes > KEPT_BYTES_MAX) return;
+    size_t bytes = e->rescue->bytes + e->rescue->orphans.bytes;
+    if (a == NULL || reply->note.to.bytes == 0 || bytes > KEPT_BYTES_MAX) return;
     struct writer w = {0};
     if (answer_write(e, reply, &w)) {
         struct kept_answer *k = answer_new(e, a, reply, writer_all(&w));
@@ -158,7 +140,7 @@ void reply_rescue_peer_lost(struct engine *e, node_id node)
 
 static void drop_until(struct engine *e, uint64_t now_ns)
 {
-    drop_front(&e->rescue->orphans, now_ns, 0);
+    answers_expire(&e->rescue->orphans, (struct mono){now_ns});
     LIST_FOREACH_SAFE (struct origin_answers, o, &e->rescue->origins, node) {
         drop_front(&o->answers, now_ns, 0);
         if (!list_empty(&o->answers)) continue;
@@ -176,7 +158,7 @@ void reply_rescue_init(struct engine *e)
 {
     e->rescue = arena_alloc(&e->parts, sizeof *e->rescue);
     list_init(&e->rescue->origins);
-    list_init(&e->rescue->orphans);
+    answers_init(&e->rescue->orphans, e->o.router, e->o.self);
 }
 
 void reply_rescue_free(struct engine *e)
