@@ -1,5 +1,6 @@
 """The `path` fixture, which runs a test on each path to JetStream, and the expected failures of known faults."""
 
+import itertools
 import os
 import shutil
 from pathlib import Path
@@ -11,6 +12,7 @@ import paths
 import runner
 
 OUT = Path(__file__).resolve().parents[1] / "out"
+NUMBERS = itertools.count(1)
 SERVERS = pytest.StashKey[paths.Servers]()
 KEEP_LOGS = pytest.StashKey[bool]()
 
@@ -48,7 +50,7 @@ def path_servers(request):
 
     def servers_of(kind):
         if SERVERS not in config.stash:
-            folder = OUT / f"path.{kind}.{request.node.originalname.removeprefix('test_')}"
+            folder = OUT / f"path.{kind}.{os.getpid()}.{next(NUMBERS)}"
             env = runner.Env(os.path.abspath(config.option.server), str(folder))
             if kind != paths.DIRECT:
                 env.only_gannet()
