@@ -198,8 +198,12 @@ static bool fill_from_context(struct tool_login *l, const char *name)
     if (file == NULL)
         return context_fails(name, arena_print(&texts, "cannot be read from %s: ", path),
                              strerror(errno));
-    json_t *context = json_loadf(file, 0, NULL);
+    json_error_t error;
+    json_t *context = json_loadf(file, 0, &error);
     (void)fclose(file);
+    if (context == NULL) /* The library's own text may quote a password. */
+        return context_fails(name, "is no JSON object: ",
+                             arena_print(&texts, "%s:%d:%d", path, error.line, error.column));
     bool taken = json_is_object(context) ? take_context(l, name, context)
                                          : context_fails(name, "is no JSON object: ", path);
     json_decref(context);

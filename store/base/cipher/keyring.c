@@ -11,6 +11,7 @@
 
 #include <openssl/evp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -42,10 +43,19 @@ struct image {
     size_t bytes;
 };
 
-static void stretch(struct keyring *k, const char *secret)
+/* Line ends after a key don't count, whether it comes from a file, a variable or the config. */
+static struct text without_line_ends(const char *secret)
+{
+    struct text t = text_of(secret);
+    while (t.bytes > 1 && (t.at[t.bytes - 1] == '\n' || t.at[t.bytes - 1] == '\r'))
+        t.bytes--;
+    return t;
+}
+
+static void stretch(struct keyring *k, struct text secret)
 {
     k->wrapping = (struct cipher_keys){.current = WRAPPING_ID, .count = 1, .at[0].id = WRAPPING_ID};
-    if (EVP_PBE_scrypt(secret, strlen(secret), k->salt, sizeof k->salt, UINT64_C(1) << k->cost,
+    if (EVP_PBE_scrypt(secret.at, secret.bytes, k->salt, sizeof k->salt, UINT64_C(1) << k->cost,
                        SCRYPT_R, SCRYPT_P, MIB(64), k->wrapping.at[0].bytes, CIPHER_KEY_BYTES) != 1)
         FATAL(EXIT_MEMORY, "OpenSSL cannot run scrypt on the store's key. Check the memory");
 }
@@ -92,13 +102,13 @@ static int decode_keys(struct reader r, struct cipher_keys *out)
     return out->current == 0 || out->current == out->at[count - 1].id ? 0 : E_VERSION;
 }
 
-static int unwrap(struct keyring *k, struct image image, const char *secret)
+static int unwrap(struct keyring *k, struct image image, struct text secret)
 {
     struct reader r = reader_of(image.at, HEAD_BYTES);
     bool known = reader_u32(&r) == MAGIC && reader_u8(&r) == FORMAT;
     k->cost = reader_u8(&r);
     if (!known || k->cost == 0 || k->cost > COST) return E_VERSION;
-    if (secret == NULL) return E_KEY;
+    if (secret.at == NULL) return E_KEY;
     memcpy(k->salt, r.at, sizeof k->salt);
     stretch(k, secret);
     uint8_t *record = image.at + HEAD_BYTES;
@@ -106,6 +116,25 @@ static int unwrap(struct keyring *k, struct image image, const char *secret)
     if (cipher_open(&k->wrapping, image.at, HEAD_BYTES, record, bytes) != 0) return E_KEY;
     int rc = decode_keys(reader_of(record + CIPHER_SEAL_BYTES, bytes), &k->keys);
     explicit_bzero(&image, sizeof image);
+    return rc;
+}
+
+/* Version 0.3.0 kept the line ends of a key that came from a variable or the config. */
+static int unwrap_any_spelling(struct keyring *k, const struct image *image, const char *secret)
+{
+    struct text key = without_line_ends(secret);
+    int rc = unwrap(k, *image, key);
+    if (secret == NULL) return rc;
+    const char *const ends[] = {secret + key.bytes, "\n", "\r\n"};
+    for (size_t i = 0; rc == E_KEY && i < ARRAY_COUNT(ends); i++) {
+        if (ends[i][0] == '\0' || (i != 0 && strcmp(ends[i], ends[0]) == 0)) continue;
+        size_t bytes = key.bytes + strlen(ends[i]);
+        char *spelt = check_alloc(bytes + 1);
+        (void)snprintf(spelt, bytes + 1, "%.*s%s", (int)key.bytes, key.at, ends[i]);
+        rc = unwrap(k, *image, text_of(spelt));
+        explicit_bzero(spelt, bytes);
+        free(spelt);
+    }
     return rc;
 }
 
@@ -165,9 +194,9 @@ load(struct keyring *k, const char *dir, const struct keyring_secrets *s, struct
     struct image image;
     int rc = read_image(k->env, dir, &image, &f->both);
     if (rc == E_NOTFOUND && !state_is_encrypted(k->env, dir)) return 0;
-    if (rc == 0) rc = unwrap(k, image, s->key);
+    if (rc == 0) rc = unwrap_any_spelling(k, &image, s->key);
     f->by_prev_key = rc == E_KEY;
-    if (f->by_prev_key) rc = unwrap(k, image, s->prev_key);
+    if (f->by_prev_key) rc = unwrap_any_spelling(k, &image, s->prev_key);
     return rc == 0 ? 0 : refuse(rc, dir, s);
 }
 
@@ -247,7 +276,7 @@ static int add_key(struct keyring *k, const char *dir, const struct keyring_secr
     k->keys.current = key->id;
     k->cost = s->cost != 0 ? s->cost : COST;
     cipher_random(k->salt, sizeof k->salt);
-    stretch(k, s->key);
+    stretch(k, without_line_ends(s->key));
     return 0;
 }
 

@@ -274,6 +274,21 @@ def test_what_stays_unencrypted_gives_a_warning(env):
     assert "the store is not encrypted" in warnings(keys(node))
 
 
+@pytest.mark.parametrize("writer", ["0.3.0", "this version"])
+def test_a_key_means_the_same_in_a_variable_and_in_a_file(env, writer):
+    node = ocis_node(env)
+    node.binary = env.released(writer) if writer == "0.3.0" else env.binary
+    node.variables["GANNET_STORE_KEY"] = OLD + "\n"
+    texts = plant(node.start().wait_jetstream())
+    for variable, file in ((None, env.file("key", OLD + "\n")), (OLD, None), (OLD + "\r\n", None)):
+        node.variables |= {"GANNET_STORE_KEY": variable, "GANNET_STORE_KEY_FILE": file}
+        check_planted(node.restart(env.binary), texts)
+    node.stop()
+    node.variables["GANNET_STORE_KEY"] = OLD + " "
+    node.store = f"{node.folder}/data"
+    refused(node)
+
+
 def test_a_process_with_a_key_dumps_no_core(env):
     dumped = []
     for given, variable in (({}, None), ({"key": OLD}, None), ({}, OLD)):

@@ -70,6 +70,9 @@ def test_contexts_of_the_nats_program(env, node):
     assert run(env, "doctor", "--context", "good").returncode in (0, 1)
     assert "Authorization" in back_up(env, "--server", bare).stderr, "the selected login went to another address"
     assert "socks_proxy" in back_up(env, NATS_CONTEXT="proxied").stderr
+    Path(env.folder, "nats", "context", "cut.json").write_text('{\n"url": "x",\n"password": secret\n}')
+    said = back_up(env, "--context", "cut").stderr
+    assert "cut.json:3:" in said and "secret" not in said
     assert '"absent" cannot be read' in back_up(env, "--context", "absent").stderr
 
 
