@@ -78,7 +78,16 @@ def stateful_set(env):
         yield made
 
 
-@pytest.fixture(params=releases.ALL, ids=lambda release: release.version)
+def pytest_generate_tests(metafunc):
+    marks = metafunc.definition.iter_markers("parametrize")
+    if "release" not in metafunc.fixturenames or any("release" in mark.args[0] for mark in marks):
+        return
+    below = metafunc.definition.get_closest_marker("releases_below")
+    chosen = [release for release in releases.ALL if below is None or release.level < below.args[0]]
+    metafunc.parametrize("release", chosen, indirect=True, ids=lambda release: release.version)
+
+
+@pytest.fixture
 def release(request, env):
     """Runs a test once for each release, whose `version`, feature `level` and `binary` this gives."""
     version, level, _ = request.param

@@ -199,6 +199,7 @@ def test_a_node_that_lists_only_itself_starts_if_it_expects_no_other(env):
     assert_one_cluster(listing_all(env, 1, "expected_nodes: 1").start())
 
 
+@pytest.mark.releases_below(5)
 def test_a_released_node_that_lists_only_itself_keeps_its_data(env, release):
     (node,) = listing_all(env, 1)
     node.binary = release.binary

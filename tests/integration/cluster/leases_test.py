@@ -98,6 +98,7 @@ def test_a_frozen_lease_holder_neither_stops_writes_nor_returns_an_old_value(env
     assert value == b"new"
 
 
+@pytest.mark.releases_below(5)
 def test_leases_begin_when_an_upgrade_has_raised_the_level(env, release):
     nodes = start(env, "", release.binary)
     with_leases = env.file("upgraded.conf", SETTING)

@@ -220,6 +220,7 @@ def test_redrive_sends_the_chosen_letters_back_once(env):
 
 
 @pytest.mark.parametrize("end", ["stop", "kill"])
+@pytest.mark.releases_below(5)
 def test_a_release_s_consumers_with_such_keys_still_open(env, release, end):
     node = env.server(binary=release.binary).wait_jetstream()
     c = node.client()

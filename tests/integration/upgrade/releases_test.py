@@ -119,6 +119,7 @@ def test_a_release_refuses_a_store_of_a_later_level_and_leaves_it_whole(env, rel
     check_orders(backups.login(node.start()), before)
 
 
+@pytest.mark.releases_below(5)
 def test_outcomes_that_a_later_level_changes_stay_the_same_beside_a_release(env, release):
     nodes = env.cluster(3, binary=release.binary).wait_jetstream()
     client = nodes[0].client()
