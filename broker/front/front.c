@@ -9,6 +9,7 @@
 #include "store/base/json_in.h"
 
 struct front {
+    struct listener_watcher watcher; /* First. */
     struct front_parts parts;
     struct front_hub *hub; /* NULL without JetStream. */
     struct list sessions;  /* struct front_session */
@@ -20,14 +21,16 @@ struct hello {
 static const struct json_in_field hello_fields[] = {JSON_IN(hello, sessions, U64)};
 static const struct json_in_table hello_table = JSON_IN_TABLE(hello, hello_fields);
 
-static bool offers_sessions(const struct leaf_link *link)
+/* Returns the version of front_wire.h that both sides have; 0: the other has no sessions. */
+static uint64_t common_version(const struct leaf_link *link)
 {
     struct hello hello = {0};
     struct arena arena = {0};
-    if (link->hello == NULL) return false;
+    if (link->hello == NULL) return 0;
     int rc = json_in_decode(&arena, text_of(link->hello), &hello_table, &hello, NULL);
     arena_free(&arena);
-    return rc == 0 && hello.sessions >= FRONT_VERSION;
+    if (rc != 0) return 0;
+    return hello.sessions < FRONT_VERSION ? hello.sessions : FRONT_VERSION;
 }
 
 /* Returns whether this node is a front for the account: its only remote leads to a hub. */
@@ -62,6 +65,7 @@ static struct front_session *session_of(struct front *f, struct account *account
     if (s != NULL) return s;
     s = front_session_new(f->parts.listener, account);
     list_push_back(&f->sessions, &s->node);
+    f->parts.listener->watcher = &f->watcher;
     return s;
 }
 
@@ -107,15 +111,15 @@ static void use_plain(const struct front *f, struct front_session *s)
 /* Takes a new state of a link that has no session yet. */
 static void link_moved(struct front *f, struct leaf_link *link)
 {
-    bool sessions = link->state == LEAF_STANDBY && link->standby && offers_sessions(link);
+    uint64_t version = link->state == LEAF_STANDBY && link->standby ? common_version(link) : 0;
     if (!link->dialled) {
-        if (f->hub != NULL && sessions) front_hub_add(f->hub, link);
+        if (f->hub != NULL && version != 0) front_hub_add(f->hub, link, version);
         return;
     }
     struct front_session *s = session_of(f, link->conn->account);
     if (s == NULL) return;
-    if (sessions) {
-        front_session_add(s, link);
+    if (version != 0) {
+        front_session_add(s, link, version);
     } else {
         use_plain(f, s);
     }
@@ -129,7 +133,7 @@ static void on_moved(void *ctx, struct leaf_link *link)
     } else if (link->state == LEAF_DOWN) {
         (link->dialled ? front_session_remove : front_hub_remove)(link);
     } else if (link->state == LEAF_ACTIVE && !link->dialled) {
-        front_hub_sweep(f->hub);
+        front_hub_activated(link);
     }
 }
 
@@ -139,18 +143,42 @@ static bool on_unsent(void *ctx, const struct message *m, bool alone)
     return s != NULL && front_session_unsent(s, m, alone);
 }
 
+static void on_subscribed(void *ctx, const struct sub *sub, int change)
+{
+    struct front_session *s = session_find(ctx, sub->account);
+    if (s != NULL) front_clients_subscribed(&s->queue.clients, sub, change);
+}
+
+/* ---- hooks of the listener ---- */
+
+static void on_sent(const struct listener_watcher *w, struct conn *c, const struct message *m)
+{
+    struct front_session *s = session_find((const struct front *)w, m->account);
+    if (s != NULL) front_clients_sent(&s->queue.clients, c, m);
+}
+
+/* Through imports, a client may have requests in the sessions of other accounts. */
+static void on_left(const struct listener_watcher *w, struct conn *c)
+{
+    const struct front *f = (const struct front *)w;
+    LIST_FOREACH (struct front_session, s, &f->sessions, node)
+        front_queue_left(&s->queue, c);
+}
+
 /* ---- life ---- */
 
 struct front *front_new(const struct front_parts *parts)
 {
     struct front *f = check_alloc(sizeof *f);
     f->parts = *parts;
+    f->watcher = (struct listener_watcher){.sent = on_sent, .left = on_left};
     list_init(&f->sessions);
     if (parts->engine != NULL) f->hub = front_hub_new(parts);
     const struct leaf_extension extension = {.hello = on_hello,
                                              .wants_all = on_wants_all,
                                              .moved = on_moved,
                                              .unsent = on_unsent,
+                                             .subscribed = on_subscribed,
                                              .ctx = f};
     leaf_extend(parts->leaf, &extension);
     return f;
@@ -159,10 +187,22 @@ struct front *front_new(const struct front_parts *parts)
 void front_free(struct front *f)
 {
     leaf_extend(f->parts.leaf, &(struct leaf_extension){0});
+    f->parts.listener->watcher = NULL;
     LIST_FOREACH_SAFE (struct front_session, session, &f->sessions, node)
         front_session_free(session);
     if (f->hub != NULL) front_hub_free(f->hub);
     free(f);
+}
+
+void front_observe(struct front *f, const struct front_observer *observer)
+{
+    CHECK(f->hub != NULL);
+    front_hub_observe(f->hub, observer);
+}
+
+uint64_t front_silent_ns(const struct front *f, uint64_t holder)
+{
+    return f->hub == NULL ? UINT64_MAX : front_hub_silent_ns(f->hub, holder);
 }
 
 struct front_figures front_figures(const struct front *f)

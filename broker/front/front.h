@@ -4,9 +4,11 @@
 
 #include "broker/leaf/leaf.h"
 #include "store/base/json_out.h"
+#include "store/base/reader.h"
 
 struct engine;
 struct front;
+struct front_epoch;
 
 struct front_parts {
     struct leaf *leaf;
@@ -25,8 +27,34 @@ struct front_figures {
     uint64_t switches;               /* Front: moves to another link. */
     uint64_t resent;                 /* Front: requests that it sent again. */
     uint64_t lost;   /* Front: requests that it gave up because its session had expired. */
+    uint64_t stale;  /* Front: puts and API requests that it dropped, unsent, as too old. */
     uint64_t fronts; /* Hub: fronts that this node serves. */
     uint64_t sessions, result_bytes; /* Hub: sessions in the cluster, and their kept results. */
+};
+
+/* A client of a front that has closed its connection. */
+struct front_departure {
+    /* It names the session, the holder and the channel. All earlier requests of the client are
+     * complete. If the front switches before the last reference is released, its next node reports
+     * the departure again. */
+    struct front_request *request;
+    struct account *account;
+    /* The client closed or reset the connection, and the front was not in lame duck mode. */
+    bool by_client;
+    /* The deliveries that it may not have acknowledged. Each run is three varints: the
+     * recall_consumer_key, the first consumer sequence, and a count. */
+    struct reader deliveries;
+};
+
+/* What a hub node learns of fronts of version 2. Each callback may be NULL, and may propose. */
+struct front_observer {
+    /* An epoch has opened on this node. */
+    void (*opened)(void *ctx, struct front_epoch *epoch, struct account *account);
+    void (*client_left)(void *ctx, const struct front_departure *departure);
+    /* A link has ended, also one in standby. The reason is CLOSE_CLIENT_CLOSED or CLOSE_READ_ERROR
+     * if the front's side has ended it. */
+    void (*link_ended)(void *ctx, uint64_t holder, struct account *account, enum close_reason why);
+    void *ctx;
 };
 
 /* Registers with parts->leaf, before leaf_open. */
@@ -35,6 +63,11 @@ struct front *front_new(const struct front_parts *parts);
 void front_free(struct front *f);
 /* Ends the sessions of remotes that a reload has removed. Call it after leaf_reload. */
 void front_reload(struct front *f);
+/* On a node with JetStream: sets the one observer, which is copied. */
+void front_observe(struct front *f, const struct front_observer *observer);
+/* Returns for how long this node has heard nothing of a front (recall.h), which writes on each link
+ * twice a second. It is 0 while this node does not read the link, and UINT64_MAX without a link. */
+uint64_t front_silent_ns(const struct front *f, uint64_t holder);
 struct front_figures front_figures(const struct front *f);
 /* Adds the members "front" and "front_sessions" to an open JSON object; each only if it has rows.
  * Unless `account` is "", it describes only that one. */

@@ -5,14 +5,13 @@
  * numbered request, and each loop iteration that wrote to the link ends with a TURN. The node
  * repeats the read every FRONT_BEAT_NS and counts these beats in its TURNs; a front leaves when
  * they stop. */
-#include "broker/front/front_hub.h"
-
 #include <stdlib.h>
 
-#include "broker/front/front_wire.h"
-#include "broker/js/common/runtime.h"
+#include "broker/core/sender.h"
+#include "broker/front/front_hub_impl.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall_guess.h"
+#include "store/base/array.h"
 
 /* These count beats rather than time, so that a stall of this node is not blamed on a front. */
 #define SILENT_BEATS 50     /* A front that sends nothing for so long is disconnected. */
@@ -20,44 +19,6 @@
 #define SUBJECTS_BEATS 50   /* A front gets changed subjects so often. */
 #define SETTLE_BEATS 2      /* After so many, the recalls of a new epoch are in the log. */
 #define CONFIRM_REQUESTS 64 /* An idle front's confirmation of more is worth a command. */
-
-struct front_hub {
-    struct front_parts parts;
-    struct engine *engine;
-    struct list links;     /* hub_link.in_hub: those that have asked or opened. */
-    struct list unturned;  /* hub_link.in_turn */
-    struct map by_session; /* The newest link of each session. */
-    struct env_timer timer;
-    struct env_defer turn;
-    struct read_index read;
-    bool reading;
-    uint64_t beat;
-    log_index sent_index; /* This node has sent all its deliveries up to this entry. */
-};
-
-enum hub_state { HUB_STANDBY, HUB_OPENING, HUB_ANNOUNCING, HUB_OPEN };
-
-struct hub_link {
-    struct front_hub *hub;
-    struct leaf_link *link; /* NULL: it has closed, and `proposal` is still to come back. */
-    enum hub_state state;
-    struct list_node in_hub, in_turn;
-    bool asks;
-    bool recalls; /* The node that the front has left may still get deliveries for it. */
-    struct front_epoch *epoch; /* NULL before OPEN. */
-    struct proposal proposal;
-    bool proposing;
-    uint64_t known; /* As in struct command_session. */
-    uint64_t opened_beat, renewed_beat, renewed_floor, silent_beats;
-    uint64_t subject_changes; /* The engine's count when SUBJECTS was sent. */
-    uint64_t subjects_digest;
-    size_t partial_bytes;      /* Of a large message that is arriving, at the last beat. */
-    uint64_t number;           /* Of the last request. */
-    struct front_request next; /* From NEXT; number 0 if there was none. */
-    bool any_group;
-    struct writer reports; /* For the next TURN, without `last`. */
-    uint64_t last[4];      /* The newest report, which may still grow; number 0: none. */
-};
 
 /* ---- turns ---- */
 
@@ -111,11 +72,14 @@ static void send_turns(struct env_defer *d)
     if (hub->engine->holding == 0) hub->sent_index = state_at(hub->engine->o.state).index;
     struct writer w = {0};
     LIST_DRAIN (struct hub_link, h, &hub->unturned, in_turn) {
-        bool settled = h->state == HUB_OPEN && hub->beat >= h->opened_beat + SETTLE_BEATS;
+        bool settled = h->state == HUB_OPEN && hub->beat >= h->opened_beat + SETTLE_BEATS &&
+                       !list_linked(&h->in_starting);
+        log_index index =
+            settled && h->epoch->exact ? state_at(hub->engine->o.state).index : hub->sent_index;
         report_close(h);
         w.bytes = 0;
         writer_varint(&w, hub->beat);
-        writer_varint(&w, settled ? hub->sent_index : 0);
+        writer_varint(&w, settled ? index : 0);
         writer_put(&w, h->reports.base, h->reports.bytes);
         h->reports.bytes = 0;
         leaf_send_extension(h->link, TEXT("TURN"), writer_all(&w));
@@ -125,9 +89,10 @@ static void send_turns(struct env_defer *d)
 
 static bool on_outgoing(struct leaf_link *link, const struct leaf_message *lm)
 {
-    (void)lm;
-    turn_due(link->extension);
-    return false;
+    struct hub_link *h = link->extension;
+    turn_due(h);
+    if (h->has_channels) front_backlog_send(&h->backlog, lm);
+    return h->has_channels;
 }
 
 /* ---- the session in the log ---- */
@@ -161,6 +126,13 @@ static bool front_listens(const void *ctx, const struct js_consumer *jc)
            leaf_route_listens(h->link, c->deliver_subject, c->deliver_group);
 }
 
+static void recall_by_guess(struct hub_link *h)
+{
+    struct recall_span span = {h->epoch->lost_after, h->epoch->recalled_until, false};
+    h->guessed = true;
+    recall_guess(h->hub->engine, h->epoch, span, front_listens, h);
+}
+
 /* The leader goes on delivering to the node that the front has left until that node withdraws its
  * link, or is seen to be silent. */
 static void recall_more(struct hub_link *h)
@@ -176,7 +148,8 @@ static void recall_more(struct hub_link *h)
 /* The front routes by this node's interest, so it may begin only when it has heard all of it. */
 static void open_if_announced(struct hub_link *h)
 {
-    if (h->state != HUB_ANNOUNCING || h->link->unannounced != NULL) return;
+    if (h->state != HUB_ANNOUNCING || h->link->state != LEAF_ACTIVE) return;
+    if (h->link->unannounced != NULL) return;
     h->state = HUB_OPEN;
     h->opened_beat = h->hub->beat;
     send_subjects(h);
@@ -189,6 +162,66 @@ static void hub_link_free(struct hub_link *h)
     free(h);
 }
 
+static bool front_has_lost(struct recall *r, const struct consumer *c, uint64_t cseq)
+{
+    const struct hub_link *h = CONTAINER_OF(r, struct hub_link, recall);
+    const uint64_t *last =
+        map_get_u64(&h->marks, recall_consumer_key(c->stream->config.name, c->name));
+    /* A mark beyond the consumer's position is that of an earlier consumer with the same name. */
+    return last == NULL || cseq > *last || *last > c->delivered.cseq;
+}
+
+static void end_recall(struct hub_link *h)
+{
+    recall_free(&h->recall);
+    map_free(&h->marks);
+    h->marks = (struct map){0};
+    free(h->marked);
+    h->marked = NULL;
+}
+
+/* Does the work of a new epoch that must not run inside apply. */
+static void start_step(struct scheduler_task *task, struct list_node *item)
+{
+    struct hub_link *h = CONTAINER_OF(item, struct hub_link, in_starting);
+    enum recall_result result = recall_step(&h->recall);
+    if (result == RECALL_READING) scheduler_rest(task, NS_PER_MS);
+    if (result != RECALL_DONE) {
+        scheduler_push(task, item);
+    } else {
+        end_recall(h);
+        h->opened_beat = h->hub->beat;
+    }
+    if (!h->paused) return;
+    h->paused = false;
+    sender_resume(h->link->conn->sender);
+}
+
+static void begin_epoch(struct hub_link *h)
+{
+    struct front_hub *hub = h->hub;
+    struct engine *e = hub->engine;
+    struct front_epoch *epoch = h->epoch;
+    h->state = HUB_ANNOUNCING;
+    epoch->began = env_mono(e->o.env);
+    epoch->exact = h->has_channels && state_level(e->o.state) >= LEVEL_HOLDERS;
+    (void)map_take_u64(&hub->by_session, epoch->session);
+    map_put_u64(&hub->by_session, epoch->session, h);
+    front_request_epoch_begin(epoch, e->o.state);
+    h->recalls = !epoch->exact;
+    if (!h->has_channels) {
+        recall_by_guess(h);
+        open_if_announced(h);
+        return;
+    }
+    h->recall = (struct recall){.engine = e, .holder = h->holder, .lost = front_has_lost};
+    recall_serve(e, epoch);
+    if (epoch->exact && epoch->number > 1) recall_begin(&h->recall);
+    scheduler_push(&hub->starting, &h->in_starting);
+    if (hub->observer.opened != NULL)
+        hub->observer.opened(hub->observer.ctx, epoch, h->link->conn->account);
+}
+
 static void session_applied(struct proposal *p, const void *result)
 {
     struct hub_link *h = CONTAINER_OF(p, struct hub_link, proposal);
@@ -198,21 +231,12 @@ static void session_applied(struct proposal *p, const void *result)
         hub_link_free(h);
         return;
     }
-    if (h->link->state != LEAF_ACTIVE) return;
-    struct engine *e = h->hub->engine;
+    if (h->link->state == LEAF_DOWN) return;
     if (outcome != SESSION_OPENED) {
         front_wire_send(h->link, TEXT("OPENED"), &outcome, 1);
         leaf_link_end(h->link, CLOSE_LINK_REFUSED, "the front's session was refused");
     } else if (h->state == HUB_OPENING) {
-        h->state = HUB_ANNOUNCING;
-        h->epoch->began = env_mono(e->o.env);
-        (void)map_take_u64(&h->hub->by_session, h->epoch->session);
-        map_put_u64(&h->hub->by_session, h->epoch->session, h);
-        front_request_epoch_begin(h->epoch, e->o.state);
-        struct recall_span span = {h->epoch->lost_after, h->epoch->recalled_until, false};
-        recall_guess(e, h->epoch, span, front_listens, h);
-        h->recalls = true;
-        open_if_announced(h);
+        begin_epoch(h);
     }
 }
 
@@ -244,16 +268,42 @@ static void on_epoch_ended(void *ctx, uint64_t session, uint64_t epoch)
 
 /* ---- beats ---- */
 
+static void send_ready(struct hub_link *h)
+{
+    const struct engine *e = h->hub->engine;
+    bool upgraded = state_level(e->o.state) >= LEVEL_SESSIONS;
+    uint64_t ready[3 + FRONT_ORIGINS + 1] = {upgraded ? e->o.self : 0, state_at(e->o.state).index,
+                                             group_epoch(e->o.group)};
+    uint64_t *origins = ready + 3;
+    size_t count = 0;
+    /* Every node keeps the lowest ids, so that two lists of one cluster overlap. */
+    for (size_t at = 0; (origins[count] = state_origin_each(e->o.state, &at)) != 0;) {
+        qsort(origins, count + 1, sizeof *origins, array_compare_u64);
+        count += count < FRONT_ORIGINS;
+    }
+    front_wire_send(h->link, TEXT("READY"), ready, h->has_channels ? 3 + count : 2);
+    h->asks = false;
+}
+
+static void send_limit(struct hub_link *h)
+{
+    const struct conn *c = h->link->conn;
+    uint32_t server = c->listener->o.broker->max_subscriptions;
+    uint64_t most =
+        conn_limit(server == 0 ? UINT64_MAX : server, c->identity.max_subs, c->account->max_subs);
+    if (h->has_channels && most != h->subs_max) front_wire_send(h->link, TEXT("LIMIT"), &most, 1);
+    h->subs_max = most;
+}
+
 static void link_beat(struct hub_link *h)
 {
     struct front_hub *hub = h->hub;
     struct engine *e = hub->engine;
-    if (h->asks) {
-        bool upgraded = state_level(e->o.state) >= LEVEL_SESSIONS;
-        const uint64_t ready[] = {upgraded ? e->o.self : 0, state_at(e->o.state).index};
-        front_wire_send(h->link, TEXT("READY"), ready, ARRAY_COUNT(ready));
-        h->asks = false;
-    }
+    bool stopping = hub->parts.listener->lame_duck;
+    /* A front of version 2 leaves a lame duck by itself, as soon as another node can serve it. */
+    if (stopping && !h->has_channels) return;
+    send_limit(h);
+    if (h->asks && !stopping) send_ready(h);
     if (h->epoch == NULL) {
         list_remove(&h->in_hub);
         return;
@@ -261,6 +311,7 @@ static void link_beat(struct hub_link *h)
     turn_due(h);
     open_if_announced(h);
     if (h->state != HUB_OPEN) return;
+    if (h->recalls && !h->guessed) recall_by_guess(h); /* Its subscriptions have arrived now. */
     if (h->recalls) recall_more(h);
     bool its_turn = (hub->beat + h->link->conn->cid) % SUBJECTS_BEATS == 0;
     if (its_turn && h->subject_changes != e->subject_changes) send_subjects(h);
@@ -278,7 +329,7 @@ static void read_done(struct read_index *r)
     struct front_hub *hub = CONTAINER_OF(r, struct front_hub, read);
     const struct listener *l = hub->parts.listener;
     hub->reading = false;
-    if (!l->refuse && !l->lame_duck && !*hub->parts.disk_bad) {
+    if (!l->refuse && !*hub->parts.disk_bad) {
         hub->beat++;
         LIST_FOREACH_SAFE (struct hub_link, h, &hub->links, in_hub) {
             if (h->link->state != LEAF_DOWN) link_beat(h);
@@ -308,10 +359,11 @@ static void join_beats(struct hub_link *h)
 static bool take_open(struct hub_link *h, struct reader *r)
 {
     static const struct front_epoch_ops ops = {on_completed, on_progressed, on_watching};
-    if (h->epoch != NULL || h->link->state != LEAF_ACTIVE ||
+    if (h->epoch != NULL || h->link->state != (h->has_channels ? LEAF_STANDBY : LEAF_ACTIVE) ||
         state_level(h->hub->engine->o.state) < LEVEL_SESSIONS)
         return false;
     struct front_epoch *epoch = h->epoch = front_request_epoch_new(&ops, h);
+    epoch->holder = h->holder;
     epoch->session = reader_varint(r);
     epoch->number = reader_varint(r);
     h->known = reader_varint(r);
@@ -321,22 +373,35 @@ static bool take_open(struct hub_link *h, struct reader *r)
         epoch->former[epoch->former_count++] = reader_varint(r);
     if (r->bad || epoch->session == 0 || epoch->floor > INT64_MAX) return false;
     h->state = HUB_OPENING;
+    /* The leader must not hear of the front's subscriptions before it may deliver to them. */
+    h->paused = h->has_channels && sender_pause(h->link->conn->sender);
     join_beats(h);
     session_propose(h);
     return true;
 }
 
-static bool take_next(struct hub_link *h, struct reader *r)
+static bool take_marks(struct hub_link *h, struct reader *r)
 {
-    h->next.number = reader_varint(r);
-    uint64_t flags = reader_varint(r);
-    h->next.again = (flags & FRONT_AGAIN) != 0;
-    h->next.continued = (flags & FRONT_CONTINUED) != 0;
-    h->any_group = (flags & FRONT_ANY_GROUP) != 0;
-    h->next.age_ns = reader_varint(r);
-    h->next.progress.count = reader_varint(r);
-    h->next.progress.position = reader_varint(r);
-    return h->next.number > h->number && h->next.progress.count <= INT64_MAX;
+    size_t most = reader_left(r) / 2 < FRONT_MARKS ? reader_left(r) / 2 : FRONT_MARKS;
+    if (h->epoch != NULL || h->marked != NULL || most == 0) return false;
+    h->marked = check_alloc(most * sizeof *h->marked);
+    map_init(&h->marks, env_random(h->hub->engine->o.env), NULL);
+    for (size_t i = 0; i < most && reader_left(r) != 0; i++) {
+        uint64_t consumer = reader_varint(r);
+        h->marked[i] = reader_varint(r);
+        if (map_get_u64(&h->marks, consumer) != NULL) return false;
+        map_put_u64(&h->marks, consumer, &h->marked[i]);
+    }
+    return true;
+}
+
+static bool take_credit(struct hub_link *h, struct text word, struct reader *r)
+{
+    bool valid = text_equal(word, TEXT("GOT"))
+                     ? front_window_confirm(&h->channels.window, reader_varint(r))
+                     : front_channels_full(&h->channels, r);
+    if (valid && front_backlog_drain(&h->backlog)) turn_due(h);
+    return valid;
 }
 
 static bool on_received(struct leaf_link *link, struct text word, struct reader *r)
@@ -357,91 +422,88 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
         return true;
     }
     if (text_equal(word, TEXT("OPEN"))) return take_open(h, r);
-    if (h->state != HUB_OPEN) return false;
-    if (text_equal(word, TEXT("NEXT"))) return take_next(h, r);
-    if (!text_equal(word, TEXT("FLOOR"))) return false;
-    uint64_t floor = reader_varint(r);
-    if (floor < h->epoch->floor || floor > INT64_MAX) return false;
-    h->epoch->floor = floor;
-    return true;
-}
-
-/* Sends the PubAck for a message that was stored by a stream that no longer has its subject. */
-static void
-answer_for_stream(struct hub_link *h, const struct message *m, const struct session_result *kept)
-{
-    struct json_out j;
-    json_out_begin(&j);
-    if (kept->result.error != JS_OK) api_error(&j, kept->result.error, kept->result.detail);
-    json_out_text(&j, "stream", kept->stream_name);
-    json_out_u64(&j, "seq", kept->result.error == JS_OK ? kept->result.seq : 0);
-    if (kept->result.duplicate) json_out_bool(&j, "duplicate", true);
-    (void)engine_send(h->hub->engine, h->link->conn->account, m->reply, (struct text){0},
-                      (struct text){0}, json_out_end(&j));
-    json_out_free(&j);
-}
-
-static void on_incoming(struct leaf_link *link, const struct leaf_message *lm)
-{
-    struct hub_link *h = link->extension;
-    uint64_t number = h->next.number != 0 ? h->next.number : h->number + 1;
-    if (h->state != HUB_OPEN || number > h->epoch->floor + FRONT_WINDOW) {
-        leaf_link_end(link, CLOSE_PROTOCOL, "the front sent a request outside its window");
-        return;
-    }
-    struct front_request *r = front_request_new(h->epoch, number);
-    struct leaf_message routed = *lm;
-    struct session_result kept;
-    r->again = h->next.again;
-    r->continued = h->next.continued;
-    r->age_ns = h->next.age_ns;
-    r->progress = h->next.progress;
-    routed.m.request = r;
-    routed.m.again = r->again;
-    if (h->any_group) routed.groups = ROUTER_ANY_GROUP;
-    h->number = number;
-    h->next = (struct front_request){0};
-    h->any_group = false;
-    h->silent_beats = 0;
-    bool stored = front_request_stored(r, NULL, &kept) && kept.type != COMMAND_RUN;
-    routed.alone = routed.alone && !stored;
-    leaf_receive_message(link, &routed);
-    if (stored && !r->replayed && lm->m.reply.bytes != 0) answer_for_stream(h, &lm->m, &kept);
-    front_request_release(r);
+    if (text_equal(word, TEXT("MARKS"))) return take_marks(h, r);
+    if (text_equal(word, TEXT("ALIVE"))) return true;
+    if (text_equal(word, TEXT("GOT")) || text_equal(word, TEXT("FULL")))
+        return take_credit(h, word, r);
+    return front_hub_requests_word(h, word, r);
 }
 
 /* ---- life ---- */
 
-void front_hub_add(struct front_hub *hub, struct leaf_link *link)
+void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t version)
 {
-    static const struct leaf_link_hooks hooks = {on_outgoing, on_incoming, on_received};
+    static const struct leaf_link_hooks hooks = {
+        .outgoing = on_outgoing, .incoming = front_hub_requests_incoming, .received = on_received};
     struct hub_link *h = check_alloc(sizeof *h);
     h->hub = hub;
     h->link = link;
+    h->has_channels = link->holds = version >= FRONT_VERSION_CHANNELS;
+    h->holder = leaf_link_holder(link);
+    h->subs_max = UINT64_MAX;
+    h->channels = (struct front_channels){
+        .link = link, .admitting = &hub->admitting, .admit = front_hub_requests_admit};
+    front_channels_init(&h->channels, h->has_channels);
+    front_backlog_init(&h->backlog, &h->channels);
     link->extension = h;
     link->hooks = &hooks;
+    if (h->holder == 0) return;
+    (void)map_take_u64(&hub->by_holder, h->holder);
+    map_put_u64(&hub->by_holder, h->holder, h);
+}
+
+static void map_leave(struct map *links, uint64_t key, const struct hub_link *h)
+{
+    if (map_get_u64(links, key) == h) (void)map_take_u64(links, key);
 }
 
 void front_hub_remove(struct leaf_link *link)
 {
     struct hub_link *h = link->extension;
+    const struct front_observer *observer = &h->hub->observer;
+    struct conn *c = link->conn;
+    CHECK(link->state == LEAF_DOWN);
+    map_leave(&h->hub->by_holder, h->holder, h);
     if (h->epoch != NULL) {
-        if (map_get_u64(&h->hub->by_session, h->epoch->session) == h)
-            (void)map_take_u64(&h->hub->by_session, h->epoch->session);
+        map_leave(&h->hub->by_session, h->epoch->session, h);
+        recall_leave(h->hub->engine, h->epoch);
         front_request_epoch_end(h->epoch);
     }
+    front_backlog_free(&h->backlog);
+    front_channels_free(&h->channels);
+    end_recall(h);
+    if (h->paused) sender_resume(c->sender);
     list_remove(&h->in_hub);
     list_remove(&h->in_turn);
+    list_remove(&h->in_starting);
     h->link = NULL;
     link->extension = NULL;
+    if (h->holder != 0 && observer->link_ended != NULL)
+        observer->link_ended(observer->ctx, h->holder, c->account, c->reason);
     if (!h->proposing) hub_link_free(h);
 }
 
-void front_hub_sweep(struct front_hub *hub)
+void front_hub_activated(struct leaf_link *link)
 {
-    LIST_FOREACH_SAFE (struct hub_link, h, &hub->links, in_hub) {
-        if (h->link->state == LEAF_DOWN) front_hub_remove(h->link);
+    struct hub_link *h = link->extension;
+    /* The answers for a link that is down must not take the link that replaces it. */
+    LIST_FOREACH_SAFE (struct hub_link, other, &h->hub->links, in_hub) {
+        if (other->link->state == LEAF_DOWN) front_hub_remove(other->link);
     }
+    open_if_announced(h);
+}
+
+void front_hub_observe(struct front_hub *hub, const struct front_observer *observer)
+{
+    hub->observer = *observer;
+}
+
+uint64_t front_hub_silent_ns(const struct front_hub *hub, uint64_t holder)
+{
+    const struct hub_link *h = map_get_u64(&hub->by_holder, holder);
+    if (h == NULL || h->link->state == LEAF_DOWN) return UINT64_MAX;
+    const struct conn *c = h->link->conn;
+    return c->paused != 0 ? 0 : env_mono(hub->engine->o.env).ns - c->last.ns;
 }
 
 struct front_hub *front_hub_new(const struct front_parts *parts)
@@ -453,6 +515,8 @@ struct front_hub *front_hub_new(const struct front_parts *parts)
     list_init(&hub->links);
     list_init(&hub->unturned);
     env_timer_init(e->o.env, &hub->timer, read_start);
+    scheduler_task_init(e->o.env, &hub->admitting, front_channels_admit_step);
+    scheduler_task_init(e->o.env, &hub->starting, start_step);
     e->epoch_ended = on_epoch_ended;
     e->epoch_ctx = hub;
     return hub;
@@ -464,7 +528,10 @@ void front_hub_free(struct front_hub *hub)
     hub->engine->epoch_ended = NULL;
     env_timer_stop(&hub->timer);
     list_remove(&hub->turn.node);
+    scheduler_task_close(&hub->admitting);
+    scheduler_task_close(&hub->starting);
     map_free(&hub->by_session);
+    map_free(&hub->by_holder);
     free(hub);
 }
 
@@ -496,6 +563,9 @@ void front_hub_describe(const struct front_hub *hub, const char *account, struct
         json_out_string(j, "account", c->account->name);
         json_out_string(j, "address", c->address);
         json_out_u64(j, "epoch", h->epoch->number);
+        json_out_u64(j, "clients", h->channels.by_id.count);
+        json_out_u64(j, "held_bytes", h->channels.held_bytes);
+        json_out_u64(j, "backlog_bytes", h->backlog.bytes);
         json_out_u64(j, "unconfirmed",
                      h->number > h->epoch->floor ? h->number - h->epoch->floor : 0);
         json_out_u64(j, "result_bytes", session == NULL ? 0 : session_results(session).bytes);

@@ -9,10 +9,10 @@ struct front_hub;
 struct front_hub *front_hub_new(const struct front_parts *parts);
 void front_hub_free(struct front_hub *hub);
 /* Takes on a link that a front has dialled. The other functions take only such links. */
-void front_hub_add(struct front_hub *hub, struct leaf_link *link);
+void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t version);
+void front_hub_activated(struct leaf_link *link);
 void front_hub_remove(struct leaf_link *link);
-/* Removes the links that are DOWN now, so that their answers cannot take a link that replaces one.
- */
-void front_hub_sweep(struct front_hub *hub);
+void front_hub_observe(struct front_hub *hub, const struct front_observer *observer);
+uint64_t front_hub_silent_ns(const struct front_hub *hub, uint64_t holder);
 void front_hub_figures(const struct front_hub *hub, struct front_figures *out);
 void front_hub_describe(const struct front_hub *hub, const char *account, struct json_out *j);

@@ -24,6 +24,7 @@
     (100 * NS_PER_MS)            /* A timer that is later shows that this process stood still.     \
                                   */
 #define REDIAL_NS (8 * NS_PER_S) /* A connection that stays silent may be dead. */
+#define CHECK_NS_MAX (FRONT_KEEPALIVE_NS / 2)
 #define WARN_NS (3 * NS_PER_S)
 #define WARN_AGAIN_NS (60 * NS_PER_S)
 
@@ -35,6 +36,9 @@ struct session_link {
     struct mono ready; /* Its last READY; 0: none. */
     node_id id;        /* From that READY, like `index`. */
     log_index index;
+    struct front_lineage lineage;
+    uint64_t version;
+    uint64_t subs_max; /* Its last LIMIT. */
 };
 
 static uint64_t since(const struct front_session *s, struct mono then)
@@ -56,6 +60,42 @@ static uint64_t patience_ns(const struct front_session *s)
 static bool is_served(const struct front_session *s)
 {
     return s->queue.link != NULL && since(s, s->heard) < patience_ns(s);
+}
+
+/* ---- generations ---- */
+
+static bool same_cluster(const struct front_lineage *a, const struct front_lineage *b)
+{
+    for (size_t i = 0; i < a->count; i++) {
+        for (size_t k = 0; k < b->count; k++) {
+            if (a->origins[i] == b->origins[k]) return true;
+        }
+    }
+    return false;
+}
+
+/* What such a node acknowledges is lost when its site rejoins the cluster. */
+static bool is_replaced(const struct session_link *l)
+{
+    const struct front_lineage *newest = &l->session->newest;
+    return l->lineage.generation < newest->generation && same_cluster(&l->lineage, newest);
+}
+
+static void take_lineage(struct session_link *l, struct reader *r)
+{
+    struct front_session *s = l->session;
+    struct front_lineage *its = &l->lineage;
+    *its = (struct front_lineage){.generation = reader_varint(r)};
+    while (reader_left(r) != 0 && its->count < ARRAY_COUNT(its->origins))
+        its->origins[its->count++] = reader_varint(r);
+    if (r->bad) return;
+    if (is_replaced(l)) {
+        s->obstacle = "a failover has replaced the site that answers";
+    } else if (s->newest.count == 0 || same_cluster(its, &s->newest)) {
+        s->newest = *its;
+    }
+    if (s->used != NULL && is_replaced(s->used))
+        leaf_link_end(s->used->link, CLOSE_STALE, "a failover has replaced this node's site");
 }
 
 /* ---- switching ---- */
@@ -83,7 +123,11 @@ static void switch_to(struct front_session *s, struct session_link *to)
                                        s->lost_after};
     memcpy(open + 5, s->former, s->former_count * sizeof *s->former);
     size_t count = 5 + s->former_count;
-    if (s->used != NULL) {
+    CHECK(to->link->state == LEAF_STANDBY && to->id != 0 && !is_replaced(to));
+    if (s->used != NULL && s->used->link->lame_duck) {
+        LOG(INF, "Hub node \"%.100s\" is stopping; switching to \"%.100s\"", s->used->link->name,
+            to->link->name);
+    } else if (s->used != NULL) {
         LOG(INF, "Hub node \"%.100s\" has not served for %llu ms; switching to \"%.100s\"",
             s->used->link->name, (unsigned long long)(since(s, s->heard) / NS_PER_MS),
             to->link->name);
@@ -99,10 +143,24 @@ static void switch_to(struct front_session *s, struct session_link *to)
     s->beat = 0;
     s->heard = env_mono(s->env);
     s->first_ready.ns = 0;
+    front_clients_limit(&s->queue.clients, to->subs_max);
     s->no_inboxes = !needs_inboxes(s);
     if (s->no_inboxes) leaf_send_extension(to->link, TEXT("NO_INBOXES"), (struct text){0});
-    leaf_link_activate(to->link);
+    if (to->version < FRONT_VERSION_CHANNELS) {
+        leaf_link_activate(to->link);
+        front_wire_send(to->link, TEXT("OPEN"), open, count);
+        return;
+    }
+    front_marks_send(&s->queue.marks, to->link);
     front_wire_send(to->link, TEXT("OPEN"), open, count);
+    front_clients_attach(&s->queue.clients, to->link);
+    leaf_link_activate(to->link);
+}
+
+static void ask(struct session_link *l)
+{
+    l->asked = env_mono(l->session->env);
+    leaf_send_extension(l->link, TEXT("ASK"), (struct text){0});
 }
 
 /* Asks the nodes that are not in use, and returns a random one of those that are ready. */
@@ -113,10 +171,10 @@ static struct session_link *ask_others(struct front_session *s)
     LIST_FOREACH (struct session_link, l, &s->links, node) {
         if (l->link->state != LEAF_STANDBY) continue;
         if (l->ready.ns != 0 && since(s, l->ready) < READY_NS) {
-            if (l->id != 0 && env_random(s->env) % ++count == 0) chosen = l;
+            bool serves = l->id != 0 && !is_replaced(l);
+            if (serves && env_random(s->env) % ++count == 0) chosen = l;
         } else if (l->asked.ns == 0) {
-            l->asked = env_mono(s->env);
-            leaf_send_extension(l->link, TEXT("ASK"), (struct text){0});
+            ask(l);
         } else if (since(s, l->asked) > REDIAL_NS) {
             leaf_link_end(l->link, CLOSE_STALE, "the hub node does not serve");
         }
@@ -134,7 +192,7 @@ static void warn_if_unserved(struct front_session *s)
     LOG_CODE(WRN, LOG_FRONT_WAITS,
              "No hub node has served account %s for %llu s: %s. %zu requests wait",
              s->account->name, (unsigned long long)(since(s, s->served) / NS_PER_S),
-             why != NULL ? why : "none has a leader", s->queue.by_number.count);
+             why != NULL ? why : "none has a leader", (size_t)s->queue.count);
 }
 
 /* On a slow link the beats wait behind a large TURN, whose bytes show that the node is alive. */
@@ -143,6 +201,16 @@ static bool turn_is_arriving(struct front_session *s)
     uint64_t before = s->turn_bytes;
     s->turn_bytes = s->queue.arrived_bytes + s->used->link->conn->rest.bytes;
     return before != 0 && s->turn_bytes != before;
+}
+
+/* Every node hears of the front, so that the hub can tell a lost machine from a lost link. */
+static void keep_alive(struct front_session *s)
+{
+    if (s->queue.link != NULL) front_queue_send_floor(&s->queue);
+    LIST_FOREACH (const struct session_link, l, &s->links, node) {
+        if (l->version >= FRONT_VERSION_CHANNELS && l->link != s->queue.link)
+            leaf_send_extension(l->link, TEXT("ALIVE"), (struct text){0});
+    }
 }
 
 static void check(struct env_timer *t)
@@ -155,23 +223,23 @@ static void check(struct env_timer *t)
         s->heard.ns = now.ns - (patience - POLL_NS);
     if (s->used != NULL && turn_is_arriving(s)) s->heard = now;
     uint64_t silent = s->used != NULL ? since(s, s->heard) : UINT64_MAX;
-    if (s->queue.link != NULL && since(s, s->kept_alive) >= FRONT_KEEPALIVE_NS) {
-        s->kept_alive = now;
-        front_queue_send_floor(&s->queue);
-    }
+    bool due = since(s, s->kept_alive) >= FRONT_KEEPALIVE_NS;
+    if (due) s->kept_alive = now;
+    if (due) keep_alive(s);
+    if (due || is_served(s) != s->queue.served) front_queue_serve(&s->queue, is_served(s));
     if (s->used != NULL && s->no_inboxes && needs_inboxes(s)) {
         s->no_inboxes = false;
         leaf_send_extension(s->used->link, TEXT("INBOXES"), (struct text){0});
     }
     warn_if_unserved(s);
-    if (silent < patience / 2) {
-        check_in(s, patience / 2 - silent);
+    bool leaves = s->used == NULL || s->used->link->lame_duck;
+    if (silent < patience / 2 && !leaves) {
+        check_in(s, patience / 2 - silent < CHECK_NS_MAX ? patience / 2 - silent : CHECK_NS_MAX);
         return;
     }
     struct session_link *ready = ask_others(s);
     if (ready != NULL && s->first_ready.ns == 0) s->first_ready = now;
-    if (ready != NULL &&
-        (s->used == NULL || (silent >= patience && since(s, s->first_ready) >= GRACE_NS))) {
+    if (ready != NULL && (leaves || (silent >= patience && since(s, s->first_ready) >= GRACE_NS))) {
         switch_to(s, ready);
     } else if (s->used != NULL && silent > REDIAL_NS) {
         leaf_link_end(s->used->link, CLOSE_STALE, "the hub node does not serve");
@@ -194,6 +262,8 @@ static bool take_opened(struct front_session *s, uint64_t outcome)
         if (s->queue.link != NULL) return false;
         s->known = s->epoch;
         s->obstacle = NULL;
+        if (!same_cluster(&s->used->lineage, &s->newest) && s->used->lineage.count != 0)
+            s->newest = s->used->lineage;
         front_queue_attach(&s->queue, s->used->link);
         front_watchers_restart(&s->watchers);
     } else if (outcome == SESSION_EXPIRED) {
@@ -227,8 +297,29 @@ static void take_turn(struct front_session *s, struct reader *r)
         s->lost_after = index;
         s->former[0] = s->used->id;
         s->former_count = 1;
+        front_marks_thaw(&s->queue.marks);
     }
     front_queue_turn(&s->queue, s->used->link, r);
+    if (!s->queue.served && is_served(s)) front_queue_serve(&s->queue, true);
+}
+
+/* Takes a word of version 2. Returns false if it is invalid. */
+static bool take_channel_word(struct session_link *l, struct text word, struct reader *r)
+{
+    struct front_queue *q = &l->session->queue;
+    uint64_t number = reader_varint(r);
+    if (r->bad || l->version < FRONT_VERSION_CHANNELS) return false;
+    if (text_equal(word, TEXT("GOT"))) return front_queue_confirm(q, number);
+    if (text_equal(word, TEXT("SENT"))) {
+        front_wire_send(l->link, TEXT("GOT"), &number, 1);
+    } else if (text_equal(word, TEXT("FULL"))) {
+        front_queue_stop(q, number, reader_varint(r) != 0);
+    } else if (text_equal(word, TEXT("DROP"))) {
+        front_clients_drop(&q->clients, number);
+    } else {
+        return false;
+    }
+    return true;
 }
 
 static bool on_received(struct leaf_link *link, struct text word, struct reader *r)
@@ -241,6 +332,12 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
         l->asked.ns = 0;
         l->ready = env_mono(s->env);
         if (l->id == 0) s->obstacle = "the hub's upgrade is not complete";
+        if (l->version >= FRONT_VERSION_CHANNELS) take_lineage(l, r);
+        return true;
+    }
+    if (text_equal(word, TEXT("LIMIT"))) {
+        l->subs_max = reader_varint(r);
+        if (l == s->used && !r->bad) front_clients_limit(&s->queue.clients, l->subs_max);
         return true;
     }
     if (l != s->used) return false;
@@ -249,13 +346,14 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
         take_turn(s, r);
         return true;
     }
+    bool watch = text_equal(word, TEXT("WATCH"));
+    if (!watch && !text_equal(word, TEXT("SUBJECTS"))) return take_channel_word(l, word, r);
     struct text all = reader_text(r, reader_left(r));
-    if (text_equal(word, TEXT("WATCH"))) {
+    if (watch) {
         if (!subject_valid_literal(all)) return false;
         front_watchers_add(&s->watchers, all);
         return true;
     }
-    if (!text_equal(word, TEXT("SUBJECTS"))) return false;
     slice_release(&s->subjects);
     s->subjects = slice_copy(all.at, all.bytes);
     return true;
@@ -273,7 +371,7 @@ static void on_incoming(struct leaf_link *link, const struct leaf_message *lm)
 static bool on_outgoing(struct leaf_link *link, const struct leaf_message *lm)
 {
     const struct session_link *l = link->extension;
-    front_queue_add(&l->session->queue, lm, false);
+    front_queue_add(&l->session->queue, lm, 0);
     return true;
 }
 
@@ -298,21 +396,25 @@ bool front_session_unsent(struct front_session *s, const struct message *m, bool
     if (s->plain || m->answer || trace_only(m->trace)) return false;
     if (!open && !alone && !may_be_stored(s, m->subject)) return false;
     bool asks = alone && m->reply.bytes != 0 && m->from != NULL && m->from->no_responders;
-    front_queue_add(&s->queue, &(struct leaf_message){.m = *m, .alone = asks}, alone);
+    front_queue_add(&s->queue, &(struct leaf_message){.m = *m, .alone = asks},
+                    alone ? FRONT_ANY_GROUP : 0);
     return true;
 }
 
 /* ---- life ---- */
 
-void front_session_add(struct front_session *s, struct leaf_link *link)
+void front_session_add(struct front_session *s, struct leaf_link *link, uint64_t version)
 {
     static const struct leaf_link_hooks hooks = {on_outgoing, on_incoming, on_received};
     struct session_link *l = check_alloc(sizeof *l);
     l->session = s;
     l->link = link;
+    l->version = version;
+    l->subs_max = UINT64_MAX;
     link->extension = l;
     link->hooks = &hooks;
     list_push_back(&s->links, &l->node);
+    if (version >= FRONT_VERSION_CHANNELS) ask(l); /* Its site may have replaced the one in use. */
     if (s->used == NULL) check_in(s, 0);
 }
 
@@ -338,7 +440,7 @@ struct front_session *front_session_new(struct listener *listener, struct accoun
     s->served = s->heard = env_mono(s->env);
     s->gap_ns = FRONT_BEAT_NS;
     list_init(&s->links);
-    front_queue_init(&s->queue, listener);
+    front_queue_init(&s->queue, listener, account);
     front_watchers_init(&s->watchers, listener->o.router, account, env_random(s->env));
     start_over(s);
     env_timer_init(s->env, &s->timer, check);
@@ -369,11 +471,12 @@ void front_session_figures(const struct front_session *s, struct front_figures *
     out->served += is_served(s);
     LIST_FOREACH (const struct session_link, link, &s->links, node)
         out->links++;
-    out->waiting += s->queue.by_number.count;
+    out->waiting += s->queue.count;
     out->waiting_bytes += s->queue.bytes;
     out->switches += s->switches;
     out->resent += s->queue.resent;
     out->lost += s->lost;
+    out->stale += s->queue.stale;
 }
 
 void front_session_describe(const struct front_session *s, struct json_out *j)
@@ -384,17 +487,21 @@ void front_session_describe(const struct front_session *s, struct json_out *j)
     if (s->obstacle != NULL) json_out_string(j, "reason", s->obstacle);
     if (s->used != NULL) json_out_string(j, "hub_node", s->used->link->name);
     json_out_u64(j, "epoch", s->epoch);
-    json_out_u64(j, "waiting", s->queue.by_number.count);
+    json_out_u64(j, "waiting", s->queue.count);
     json_out_u64(j, "waiting_bytes", s->queue.bytes);
     json_out_u64(j, "switches", s->switches);
     json_out_u64(j, "resent", s->queue.resent);
     json_out_u64(j, "lost", s->lost);
+    json_out_u64(j, "stale", s->queue.stale);
+    json_out_u64(j, "clients", s->queue.clients.by_id.count);
+    if (s->newest.generation != 0) json_out_u64(j, "generation", s->newest.generation);
     json_out_array(j, "links");
     LIST_FOREACH (const struct session_link, l, &s->links, node) {
         json_out_object(j, NULL);
         json_out_string(j, "name", l->link->name);
         json_out_string(j, "address", l->link->conn->address);
         json_out_bool(j, "active", l == s->used);
+        if (is_replaced(l)) json_out_bool(j, "replaced", true);
         json_out_object_end(j);
     }
     json_out_array_end(j);

@@ -7,6 +7,13 @@
 #include "broker/front/front_watchers.h"
 #include "store/base/limits.h"
 
+/* A cluster, and how often it was replaced by a failover or a salvage. */
+struct front_lineage {
+    uint64_t generation;            /* 0: not known. */
+    node_id origins[FRONT_ORIGINS]; /* Two generations of one cluster share one of these. */
+    size_t count;
+};
+
 struct front_session {
     struct list_node node; /* For front.c. */
     struct env *env;
@@ -23,6 +30,7 @@ struct front_session {
     node_id former[LIMIT_VOTERS]; /* With `lost_after`, as in struct front_epoch. */
     size_t former_count;
     log_index lost_after;
+    struct front_lineage newest; /* The front uses no earlier generation of this cluster. */
 
     struct env_timer timer;
     struct mono due;         /* When the timer should fire. */
@@ -39,7 +47,7 @@ struct front_session {
 struct front_session *front_session_new(struct listener *listener, struct account *account);
 void front_session_free(struct front_session *s);
 /* Takes on a link to a node that offers sessions. The functions below take only such links. */
-void front_session_add(struct front_session *s, struct leaf_link *link);
+void front_session_add(struct front_session *s, struct leaf_link *link, uint64_t version);
 void front_session_remove(struct leaf_link *link);
 /* Takes a message that went to no link, if the hub may want it. See leaf_extension.unsent. */
 bool front_session_unsent(struct front_session *s, const struct message *m, bool alone);

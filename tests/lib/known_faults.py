@@ -8,9 +8,6 @@ FAULTS: dict[str, list[str]] = {
     "A node without JetStream does not send its client's rights with a stream's config.": [
         "test_a_stream_republishes_only_where_its_creator_is_not_denied[no_jetstream]",
     ],
-    "The hub adds up the subscriptions of a front's clients, and closes the link at the limit of one connection.": [
-        "test_the_limit_of_subscriptions_counts_for_each_connection[front]",
-    ],
     "An ack subject with further tokens at its end does not cross a leaf link.": [
         "test_long_ack_subjects_may_have_more_tokens[leaf]",
     ],

@@ -96,9 +96,18 @@ static void disturb(struct sim_front *f, unsigned per_mille)
 
 static void step(struct sim *s, unsigned per_mille)
 {
-    sim_run(s, s->now_ns + sim_below(s, 2 * STEP_NS));
+    for (uint64_t end_ns = s->now_ns + sim_below(s, 2 * STEP_NS); s->now_ns < end_ns;) {
+        sim_front_channels_observe(fronts[0].world);
+        sim_run(s, s->now_ns + NS_PER_MS);
+    }
     for (struct sim_front *f = fronts; f < ARRAY_END(fronts); f++)
         disturb(f, per_mille);
+}
+
+static const char *waiting(void)
+{
+    const char *what = sim_front_clients_waiting();
+    return what != NULL ? what : sim_front_channels_waiting();
 }
 
 void sim_front_run(struct sim *s, unsigned nodes)
@@ -118,6 +127,7 @@ void sim_front_run(struct sim *s, unsigned nodes)
         if (s->now_ns > START_NS) sim_fail(s, "the streams were not created");
         step(s, 0);
     }
+    if (!sim_env_call(w->client_env, sim_front_channels_start, w)) sim_fail(s, "the clients died");
     const struct fault_target target = sim_js_fault_target(w);
     unsigned per_mille = (unsigned)sim_log_uniform(s, 20, 300);
     for (uint64_t end_ns = s->now_ns + sim_faults_start(s, &target); s->now_ns < end_ns;)
@@ -125,8 +135,8 @@ void sim_front_run(struct sim *s, unsigned nodes)
     w->calm = true;
     w->publishing = false;
     sim_faults_stop();
-    for (uint64_t end_ns = s->now_ns + SETTLE_NS; sim_front_clients_waiting() != NULL;) {
-        if (s->now_ns > end_ns) sim_fail(s, "when all is well, %s", sim_front_clients_waiting());
+    for (uint64_t end_ns = s->now_ns + SETTLE_NS; waiting() != NULL;) {
+        if (s->now_ns > end_ns) sim_fail(s, "when all is well, %s", waiting());
         step(s, 0);
     }
     for (struct sim_front *f = fronts; f < ARRAY_END(fronts); f++) {

@@ -17,3 +17,11 @@ void sim_front_clients_start(void *ctx);
 bool sim_front_clients_ready(void);
 /* Returns a description of a client that still waits for something; NULL if none does. */
 const char *sim_front_clients_waiting(void);
+
+/* ---- sim_front_channels.c ---- */
+
+/* As sim_front_clients_start, once the streams exist. */
+void sim_front_channels_start(void *ctx);
+/* Registers with each running node, before a front can have reached it. */
+void sim_front_channels_observe(struct js_world *w);
+const char *sim_front_channels_waiting(void);

@@ -155,8 +155,15 @@ static void swap_or_read(struct client *c)
     send_text(c, subject, new_inbox(c), headers, "value");
 }
 
+/* A front refuses a put or an API request that it could not send for 30 s. */
+static bool is_stale(const struct nats_message *m)
+{
+    return has(m->payload, "10008") || has(m->header, "NATS/1.0 408");
+}
+
 static bool swapped(struct client *c, const struct nats_message *m)
 {
+    if (is_stale(m)) return true; /* The next swap fails if it was carried out all the same. */
     if (c->of != NULL) {
         if (number_after(m->header, "Nats-Sequence: ") < c->must) wrong(c, "a stale read", m);
         return true;
@@ -191,8 +198,8 @@ static void administer(struct client *c)
 
 static bool administered(struct client *c, const struct nats_message *m)
 {
-    /* A purge or delete that has waited for too long is refused, and must not have happened. */
-    if (c->step >= 2 && has(m->payload, "10008")) return true;
+    /* A request that has waited for too long is refused, and must not have happened. */
+    if (c->step != 1 && is_stale(m)) return true;
     const bool right[] = {
         has(m->payload, "\"did_create\":true"), number_after(m->payload, "\"seq\":") == c->count,
         number_after(m->payload, "\"purged\":") == c->count, has(m->payload, "\"success\":true")};
@@ -240,6 +247,10 @@ static void watch_created(struct nats_request *r, int rc, const struct nats_mess
 {
     struct client *c = CONTAINER_OF(r, struct client, create);
     if (rc != 0) sim_fail(world->sim, "watcher %u got no consumer", c->number);
+    if (is_stale(m)) {
+        env_timer_start(&c->timer, 0);
+        return;
+    }
     if (!has(m->payload, "\"created\"")) wrong(c, "no consumer", m);
     c->busy = false;
 }
@@ -293,7 +304,8 @@ static void set_up(struct client *c)
         {"$JS.API.STREAM.CREATE.KV_B", "{\"name\":\"KV_B\",\"subjects\":[\"$KV.B.>\"],"
                                        "\"max_msgs_per_subject\":1,\"allow_direct\":true}"},
         {"$JS.API.CONSUMER.CREATE.S.C", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\","
-                                        "\"ack_policy\":\"explicit\",\"ack_wait\":20000000000}}"}};
+                                        "\"ack_policy\":\"explicit\",\"ack_wait\":3600000000000}}"},
+        {"$JS.API.STREAM.CREATE.V", "{\"name\":\"V\",\"subjects\":[\"v\"]}"}};
     ready = c->step == ARRAY_COUNT(steps);
     if (!ready) send_text(c, steps[c->step][0], new_inbox(c), NULL, steps[c->step][1]);
 }

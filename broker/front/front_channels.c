@@ -1,0 +1,261 @@
+/* front_channels.c - see front_channels.h. */
+#include "broker/front/front_channels.h"
+
+#include <stdlib.h>
+
+#include "broker/client/conn_channel.h"
+#include "broker/core/sender.h"
+#include "broker/js/common/front_request.h"
+#include "store/base/array.h"
+
+#define STOP_BYTES KIB(256) /* The front stops a client of which so much is held here. */
+#define GO_BYTES KIB(64)
+#define LINK_HELD_BYTES MIB(4) /* Beyond it, the whole link is not read. */
+#define STEP_REQUESTS 16
+#define HELLO_BYTES 255
+
+struct held {
+    struct list_node node;
+    struct leaf_message lm; /* Its texts follow the struct. */
+    size_t bytes;
+};
+
+struct front_channel *front_channels_get(struct front_channels *all, uint64_t id)
+{
+    return id == 0 ? &all->own : map_get_u64(&all->by_id, id);
+}
+
+/* ---- requests ---- */
+
+static void admit(struct front_channel *c, const struct leaf_message *lm)
+{
+    struct leaf_message routed = *lm;
+    routed.m.from = (c->conn != NULL ? c->conn : c->all->link->conn)->sender;
+    if (c->conn != NULL) conn_channel_begin(c->conn);
+    c->all->admit(c->all->link, &routed);
+    if (c->conn != NULL) conn_channel_end(c->conn);
+}
+
+void front_channels_receive(struct front_channel *c, const struct leaf_message *lm)
+{
+    struct front_channels *all = c->all;
+    if (c->conn == NULL || (c->conn->paused == 0 && list_empty(&c->held))) {
+        admit(c, lm);
+        return;
+    }
+    size_t bytes = sizeof(struct held) + front_wire_bytes(lm);
+    struct held *h = check_alloc(bytes);
+    h->bytes = bytes;
+    h->lm = front_wire_copy(lm, h + 1);
+    h->lm.m.request = front_request_ref(lm->m.request);
+    list_push_back(&c->held, &h->node);
+    c->held_bytes += bytes;
+    all->held_bytes += bytes;
+    if (!c->stopped && c->held_bytes > STOP_BYTES) {
+        c->stopped = true;
+        front_wire_send_full(all->link, c->id, true);
+    }
+    if (!all->link_paused && all->held_bytes > LINK_HELD_BYTES)
+        all->link_paused = sender_pause(all->link->conn->sender);
+}
+
+static void held_free(struct front_channel *c, struct held *h)
+{
+    CHECK(c->held_bytes >= h->bytes && c->all->held_bytes >= c->held_bytes);
+    c->held_bytes -= h->bytes;
+    c->all->held_bytes -= h->bytes;
+    front_request_release(h->lm.m.request);
+    free(h);
+}
+
+void front_channels_admit_step(struct scheduler_task *task, struct list_node *item)
+{
+    struct front_channel *c = CONTAINER_OF(item, struct front_channel, in_ready);
+    struct front_channels *all = c->all;
+    for (int n = 0; n < STEP_REQUESTS && c->conn->paused == 0 && !list_empty(&c->held); n++) {
+        struct held *h = CONTAINER_OF(list_pop_front(&c->held), struct held, node);
+        scheduler_count(task->env, 1 + h->bytes / KIB(2));
+        admit(c, &h->lm);
+        held_free(c, h);
+    }
+    if (c->conn->paused == 0 && !list_empty(&c->held)) scheduler_push(task, item);
+    if (c->stopped && c->held_bytes < GO_BYTES) {
+        c->stopped = false;
+        front_wire_send_full(all->link, c->id, false);
+    }
+    if (!all->link_paused || all->held_bytes > LINK_HELD_BYTES / 2) return;
+    all->link_paused = false;
+    sender_resume(all->link->conn->sender); /* This may close the channel. */
+}
+
+static void on_resumed(struct sock *s)
+{
+    struct front_channel *c = CONTAINER_OF(s, struct front_channel, sock);
+    if (!list_empty(&c->held)) scheduler_push(c->all->admitting, &c->in_ready);
+}
+
+/* ---- subscriptions ---- */
+
+static void sub_free(struct front_channel *c, struct conn_sub *s)
+{
+    subject_trie_remove(&c->all->subs, &s->sub);
+    (void)map_take(&c->conn->by_sid, s->sid);
+    list_remove(&s->sub.in_conn);
+    c->conn->sub_count--;
+    free(s);
+}
+
+bool front_channels_sub(struct front_channels *all, struct reader *r)
+{
+    struct front_channel *c = map_get_u64(&all->by_id, reader_varint(r));
+    struct text sid = reader_text16(r);
+    struct text subject = reader_text16(r);
+    struct text queue = reader_text16(r);
+    const struct conn *link = all->link->conn;
+    if (r->bad || c == NULL || !subject_valid(subject)) return false;
+    /* The front closes a client that exceeds the limit, as soon as it has heard of that. */
+    uint64_t most = conn_limit(UINT32_MAX, link->identity.max_subs, link->account->max_subs);
+    if (c->conn->sub_count >= most || map_get(&c->conn->by_sid, sid) != NULL) return true;
+    struct conn_sub *s = check_alloc(sizeof *s + sid.bytes + subject.bytes + queue.bytes);
+    char *at = s->bytes;
+    s->sid = text_copy_to(&at, sid);
+    s->sub = (struct sub){.account = link->account, .conn = c->conn, .owner = c};
+    s->sub.subject = text_copy_to(&at, subject);
+    s->sub.queue = text_copy_to(&at, queue);
+    subject_trie_add(&all->subs, subject_trie_bag(&all->subs, subject, queue), &s->sub);
+    map_put(&c->conn->by_sid, s);
+    list_push_back(&c->conn->subs, &s->sub.in_conn);
+    c->conn->sub_count++;
+    return true;
+}
+
+bool front_channels_unsub(struct front_channels *all, struct reader *r)
+{
+    struct front_channel *c = map_get_u64(&all->by_id, reader_varint(r));
+    struct text sid = reader_text16(r);
+    if (r->bad || c == NULL) return false;
+    struct conn_sub *s = map_get(&c->conn->by_sid, sid);
+    if (s != NULL) sub_free(c, s);
+    return true;
+}
+
+/* ---- credit ---- */
+
+static void add_found(struct front_channels *all, struct front_channel *c)
+{
+    if (c->round == all->round) return;
+    c->round = all->round;
+    ARRAY_ROOM(all->found, all->found_max, all->found_count + 1, 4);
+    all->found[all->found_count++] = c;
+}
+
+void front_channels_find(struct front_channels *all, struct text subject, struct text groups)
+{
+    const struct matches *m = all->matches;
+    all->round++;
+    all->found_count = 0;
+    matches_clear(all->matches);
+    subject_trie_match(&all->subs, subject, all->matches);
+    for (size_t i = 0; i < m->sub_count; i++)
+        add_found(all, m->subs[i]->owner);
+    for (size_t i = 0; i < m->group_count; i++) {
+        const struct match_group *g = &m->groups[i];
+        if (!text_equal(groups, ROUTER_ANY_GROUP) && !text_has_word(groups, g->queue)) continue;
+        for (uint32_t member = 0; member < g->member_count; member++)
+            add_found(all, m->members[g->member_first + member]->owner);
+    }
+    if (all->found_count == 0) add_found(all, &all->own);
+}
+
+bool front_channels_have_room(struct front_channels *all, struct text subject, struct text groups)
+{
+    if (all->full_count == 0 && front_window_is_open(&all->window) && !all->window.starved)
+        return true;
+    front_channels_find(all, subject, groups);
+    for (size_t i = 0; i < all->found_count; i++) {
+        struct front_channel *c = all->found[i];
+        if (!c->full && front_window_admits(&all->window, &c->flow)) return true;
+    }
+    return false;
+}
+
+static void set_full(struct front_channel *c, bool full)
+{
+    c->all->full_count += (size_t)full - (size_t)c->full;
+    c->full = full;
+    CHECK(c->all->full_count <= c->all->by_id.count);
+}
+
+bool front_channels_full(struct front_channels *all, struct reader *r)
+{
+    struct front_channel *c = map_get_u64(&all->by_id, reader_varint(r));
+    bool full = reader_varint(r) != 0;
+    if (c != NULL) set_full(c, full); /* The front may not know yet that its CLOSE has arrived. */
+    return true;
+}
+
+/* ---- life ---- */
+
+bool front_channels_open(struct front_channels *all, struct reader *r)
+{
+    static const struct sock_ops ops = {.resume = on_resumed};
+    uint64_t id = reader_varint(r);
+    struct text texts[4];
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
+        texts[i] = reader_text16(r);
+        r->bad |= texts[i].bytes > HELLO_BYTES;
+    }
+    if (r->bad || front_channels_get(all, id) != NULL || all->by_id.count == FRONT_CHANNELS)
+        return false;
+    struct front_channel *c = check_alloc(sizeof *c);
+    const struct conn_channel_hello hello = {texts[0], texts[1], texts[2], texts[3]};
+    c->sock.ops = &ops;
+    c->all = all;
+    c->id = id;
+    c->conn = conn_channel_new(all->link->conn, &c->sock, &hello);
+    list_init(&c->held);
+    list_push_back(&all->list, &c->node);
+    map_put_u64(&all->by_id, id, c);
+    all->link->clients = all->by_id.count;
+    return true;
+}
+
+void front_channels_close(struct front_channel *c)
+{
+    struct front_channels *all = c->all;
+    CHECK(c->conn != NULL && list_empty(&c->held) && c->held_bytes == 0);
+    LIST_FOREACH_SAFE (struct conn_sub, s, &c->conn->subs, sub.in_conn)
+        sub_free(c, s);
+    set_full(c, false);
+    conn_channel_free(c->conn);
+    (void)map_take_u64(&all->by_id, c->id);
+    all->link->clients = all->by_id.count;
+    list_remove(&c->node);
+    list_remove(&c->in_ready);
+    free(c);
+}
+
+void front_channels_init(struct front_channels *all, bool credit)
+{
+    all->own.all = all;
+    all->matches = matches_new();
+    list_init(&all->own.held);
+    list_init(&all->list);
+    front_window_init(&all->window, credit ? all->link : NULL);
+    subject_trie_init(&all->subs, env_random(all->link->conn->listener->o.env));
+}
+
+void front_channels_free(struct front_channels *all)
+{
+    LIST_FOREACH_SAFE (struct front_channel, c, &all->list, node) {
+        LIST_DRAIN (struct held, h, &c->held, node)
+            held_free(c, h);
+        front_channels_close(c);
+    }
+    CHECK(all->held_bytes == 0 && all->full_count == 0);
+    if (all->link_paused) sender_resume(all->link->conn->sender);
+    map_free(&all->by_id);
+    subject_trie_free(&all->subs);
+    matches_free(all->matches);
+    free(all->found);
+}

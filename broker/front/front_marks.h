@@ -1,0 +1,43 @@
+/* front_marks.h - the deliveries that a front and its clients have got, by consumer sequence. A hub
+ * node takes back what the front has lost by them (broker/js/consumer/recall.h). Thread: loop. */
+#pragma once
+
+#include "broker/front/front_wire.h"
+
+/* One delivery, as its reply subject names it. */
+struct front_delivery {
+    uint64_t consumer; /* recall_consumer_key */
+    uint64_t cseq;
+};
+
+/* Returns false if the subject is not that of an ack. */
+bool front_marks_parse(struct text subject, struct front_delivery *out);
+
+/* The last delivery of each consumer. Those of one consumer arrive in order. */
+struct front_marks {
+    struct map by_consumer;
+    struct list by_age; /* Beyond FRONT_MARKS, the oldest is forgotten. */
+    bool frozen;        /* The hub has yet to take back what the last epoch has lost. */
+};
+
+void front_marks_init(struct front_marks *m);
+void front_marks_free(struct front_marks *m);
+void front_marks_add(struct front_marks *m, struct front_delivery d);
+/* Sends MARKS. Until front_marks_thaw, the next call sends the same again, since newer deliveries
+ * would hide the lost ones. */
+void front_marks_send(struct front_marks *m, struct leaf_link *link);
+void front_marks_thaw(struct front_marks *m);
+
+/* The deliveries that one client may have yet to acknowledge. Zeroed at first. */
+struct front_runs {
+    struct front_run {
+        uint64_t consumer, first, count;
+    } * at; /* Those from `head` on, oldest first; at most FRONT_MARKS. */
+    size_t head, count, max;
+};
+
+void front_marks_give(struct front_runs *runs, struct front_delivery d);
+/* Forgets an acknowledged delivery, if that is cheap. */
+void front_marks_settle(struct front_runs *runs, struct front_delivery d);
+/* Writes the runs as CLOSE has them, and frees them. */
+void front_marks_write_runs(struct front_runs *runs, struct writer *w);
