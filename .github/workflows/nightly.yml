@@ -41,4 +41,6 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: logs
-          path: tests/out/**/*.log
+          path: |
+            tests/out/**/*.log
+            tests/out/setups

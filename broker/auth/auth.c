@@ -101,11 +101,16 @@ static bool looks_secret(struct text name)
     return seed || (dots >= 2 && memmem(name.at, name.bytes, "eyJ", 3) != NULL); /* {" in base64 */
 }
 
-struct text auth_shown_name(const struct auth *a, unsigned type, struct text name)
+struct text auth_shown_name(const struct auth *a, unsigned type, const struct auth_credentials *given)
 {
-    bool hidden = looks_secret(name) && user_find(a, type, name, false) == NULL &&
+    struct text name = given->user.bytes != 0 ? given->user : given->nkey;
+    /* A link sends the token in its URL both as the token and as the user. */
+    bool secret = looks_secret(name) || text_equal(name, given->token) ||
+                  text_equal(name, text_of(a->o->token)) ||
+                  text_equal(name, text_of(a->o->websocket.token));
+    bool hidden = name.bytes != 0 && secret && user_find(a, type, name, false) == NULL &&
                   !text_equal(name, text_of(a->o->websocket.user));
-    return hidden ? TEXT("[a token or seed, not shown]") : name;
+    return hidden ? TEXT(AUTH_HIDDEN_NAME) : name;
 }
 
 static void on_compared(struct password_check *c)

@@ -110,9 +110,10 @@ bool auth_required(const struct auth *a);
 bool auth_websocket_overrides(const struct auth *a);
 /* Do clients need something to sign? INFO gives it to them. */
 bool auth_signs(const struct auth *a);
-/* Returns the name that a client claims, or a placeholder if it looks like a JWT or a seed. A
- * configured user keeps its name, because a reload finds the user by it. */
-struct text auth_shown_name(const struct auth *a, unsigned type, struct text name);
+/* Returns the name that a client claims, or AUTH_HIDDEN_NAME if it is a token, or looks like a JWT
+ * or a seed. A configured user keeps its name, because a reload finds the user by it. */
+#define AUTH_HIDDEN_NAME "[a token or seed, not shown]"
+struct text auth_shown_name(const struct auth *a, unsigned type, const struct auth_credentials *given);
 /* NKEY_NONCE_BYTES random bytes in base64, and a NUL. */
 #define AUTH_NONCE_ROOM 16
 void auth_nonce(struct auth *a, char *out);

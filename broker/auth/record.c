@@ -64,9 +64,48 @@ static void publish_event(struct auth *a, const struct auth_request *r, const ch
     json_out_free(&j);
 }
 
+/* Sends nats-server's event about a refused client to the account of the callout service. */
+static void publish_refusal(struct auth *a, const struct auth_request *r, const char *refusal)
+{
+    const struct text subject = TEXT("$SYS.ACCOUNT.CLIENT.AUTH.ERR");
+    struct account *service =
+        accounts_get(a->o->accounts, text_of(r->identity.callout_account->name));
+    if (service == NULL || !router_heard(a->router, service, subject)) return;
+    char id[24];
+    struct text address = text_of(r->client.address);
+    const char *colon = address.at == NULL ? NULL : strrchr(address.at, ':');
+    if (colon != NULL) address.bytes = (size_t)(colon - address.at);
+    (void)snprintf(id, sizeof id, "%016llx", (unsigned long long)env_random(a->env));
+    struct json_out j;
+    json_out_begin(&j);
+    json_out_string(&j, "type", "io.nats.server.advisory.v1.client_disconnect");
+    json_out_string(&j, "id", id);
+    json_out_time(&j, "timestamp", env_wall_ns(a->env));
+    json_out_object(&j, "server");
+    json_out_string(&j, "name", a->o->server_name);
+    json_out_string(&j, "id", a->o->server_id);
+    json_out_object_end(&j);
+    json_out_object(&j, "client");
+    json_out_text(&j, "host", text_trim(address, "[]"));
+    json_out_u64(&j, "id", r->client.cid);
+    json_out_string(&j, "acc", service->name);
+    write_short(&j, "user", r->client.user);
+    write_short(&j, "name", r->client.name);
+    write_short(&j, "lang", r->client.lang);
+    write_short(&j, "ver", r->client.version);
+    json_out_string(&j, "kind", auth_is_link(r->type) ? "Leafnode" : "Client");
+    json_out_object_end(&j);
+    write_short(&j, "reason", refusal);
+    const struct message m = {
+        .account = service, .subject = subject, .body = json_out_end(&j), .answer = true};
+    (void)router_publish(a->router, &m);
+    json_out_free(&j);
+}
+
 void auth_record(struct auth *a, const struct auth_request *r, const char *refusal)
 {
     publish_event(a, r, refusal);
+    if (refusal != NULL && r->identity.callout_account != NULL) publish_refusal(a, r, refusal);
     if (!a->o->log_logins) return;
     struct json_out j;
     json_out_begin(&j);

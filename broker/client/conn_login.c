@@ -111,6 +111,18 @@ static void set_rights(struct conn *c, const struct auth_identity *who)
         conn_limit(c->listener->o.broker->max_payload, who->max_payload, who->account->max_payload);
 }
 
+/* The key in a callout's JWT is a random one, so any other name goes first. */
+static void name_by_claims(struct conn *c, const struct auth_identity *who)
+{
+    const struct jwt *j = &who->claims->jwt;
+    bool named = c->user[0] != '\0' && strcmp(c->user, AUTH_HIDDEN_NAME) != 0;
+    if (who->method == AUTH_CALLOUT && j->name.bytes != 0) {
+        text_keep(&c->user, j->name);
+    } else if (who->method != AUTH_CALLOUT || !named) {
+        text_keep(&c->user, j->subject_text);
+    }
+}
+
 /* The rights of the identity; the ones before count no more. Its claims are the connection's now.
  */
 static void conn_become(struct conn *c, const struct auth_identity *who)
@@ -121,11 +133,7 @@ static void conn_become(struct conn *c, const struct auth_identity *who)
     if (c->identity.claims != who->claims) claims_user_free(c->identity.claims);
     c->identity = *who;
     c->account = who->account;
-    if (who->claims != NULL) {
-        const struct jwt *j = &who->claims->jwt;
-        text_keep(&c->user,
-                  who->method == AUTH_CALLOUT && j->name.bytes != 0 ? j->name : j->subject_text);
-    }
+    if (who->claims != NULL) name_by_claims(c, who);
     if (who->method == AUTH_NKEY) text_keep(&c->user, text_of(who->user->nkey));
     conn_describe(c);
     conn_expiry_arm(c);
@@ -227,8 +235,7 @@ static bool conn_options(struct conn *c, const struct connect_options *o)
     text_keep(&c->name, o->name);
     text_keep(&c->lang, o->lang);
     text_keep(&c->version, o->version);
-    text_keep(&c->user, auth_shown_name(c->listener->auth, c->auth.type,
-                                        o->given.user.bytes != 0 ? o->given.user : o->given.nkey));
+    text_keep(&c->user, auth_shown_name(c->listener->auth, c->auth.type, &o->given));
     if (o->protocol < 0 || o->protocol > 1) {
         conn_end(c, PROTO_BAD_PROTOCOL, CLOSE_BAD_VERSION);
         return false;

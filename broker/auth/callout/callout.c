@@ -206,7 +206,7 @@ static void listen_in(struct callout *all, struct account *account)
 
 enum auth_verdict callout_start(struct auth *a, struct auth_request *r, struct account *account)
 {
-    r->identity = (struct auth_identity){.method = AUTH_CALLOUT};
+    r->identity = (struct auth_identity){.method = AUTH_CALLOUT, .callout_account = account};
     r->why = NULL;
     if (r->done == NULL || !auth_wait_allowed(a, r)) return AUTH_DENIED;
     if (a->callout == NULL) a->callout = callout_new(a);

@@ -38,6 +38,26 @@ def identity(client):
     return client.request("$SYS.REQ.USER.INFO").json()["data"]
 
 
+def test_a_jwt_without_a_name_keeps_the_clients_own(env):
+    node = start(env, config() + "log_logins: true")
+    service = Service(node.login("service"), KEY)
+    ann = service.login(stranger(node), lambda call: call.accept(aud="APP", name=None), user="ann")
+    assert identity(ann)["user"] == "ann" and '"method":"callout"' in node.log().split('"user":"ann"')[0]
+    bearer = service.login(stranger(node), lambda call: call.accept(aud="APP", name=None), user="t0k", auth_token="t0k")
+    assert identity(bearer)["user"].startswith("U") and "t0k" not in node.log()
+
+
+def test_the_services_account_hears_of_a_refusal(env):
+    node = start(env, config())
+    client = node.login("service")
+    refusals = client.sub("$SYS.ACCOUNT.CLIENT.AUTH.ERR")
+    call = Service(client, KEY).begin(stranger(node), user="bob", **{"pass": "secret"})
+    call.reply(call.answer({"error": "on leave"}))
+    event = refusals.next(10)
+    assert "on leave" in event.json()["reason"] and "secret" not in str(event.json())
+    assert (event.json()["client"]["user"], event.json()["client"]["host"]) == ("bob", "127.0.0.1")
+
+
 def test_the_service_decides_account_name_rights_and_expiry(env):
     node = start(env, config())
     service = Service(node.login("service"), KEY)

@@ -80,6 +80,17 @@ def test_a_remote_reads_its_token_again_at_each_dial(env):
     assert only_open_arrives(hub, spoke)
 
 
+@pytest.mark.parametrize("token", ["the-right-one", "a-wrong-one"], ids=["right", "wrong"])
+def test_no_record_shows_the_token_in_a_links_url(env, token):
+    port = free_port()
+    text = f"log_logins: true\nauthorization {{ token: the-right-one }}\nleafnodes {{ listen: 127.0.0.1:{port} }}"
+    hub = start(env, text, "hub")
+    hub.leaf_port = port
+    spoke_of(env, hub, f"{token}@")
+    assert eventually(lambda: link_logins(hub))[0]["accepted"] == (token == "the-right-one")
+    assert token not in hub.log()
+
+
 def test_a_front_takes_its_token_file_from_a_variable(env):
     hub, file = hub_for_tokens(env), env.file("token", SIGNER.token(ISSUER))
     ocis_node(env, GANNET_HUB=f"127.0.0.1:{hub.leaf_port}", GANNET_HUB_TOKEN_FILE=file).start()

@@ -354,6 +354,7 @@ def test_a_session_is_shown_on_both_sides(hub):
     eventually(lambda: all(n.metric("nats_gannet_hub_sessions") == 1 for n in hub.nodes), WAIT_S, "the session")
 
 
+@pytest.mark.releases_below(5)
 def test_a_front_waits_until_the_hub_is_upgraded(make_hub, env, release):
     hub = make_hub()
     old = hub.nodes[2]

@@ -3,6 +3,8 @@
 import pathlib
 import signal
 
+import pytest
+
 import natsraw
 import runner
 from js_helpers import stream
