@@ -190,7 +190,7 @@ uint64_t propose_outstanding(const struct group *g);
 /* Returns the outstanding bytes beyond which more only lengthen the queue (window.h). */
 uint64_t propose_window(const struct group *g);
 /* While paused a leader makes no entries of commands: they wait. Elections go on, and reads,
- * which then don't wait `behind` them. */
+ * which then don't wait for their `own` batches. */
 void propose_pause(struct group *g, bool paused);
 /* While held, this node's own batches are not given to a leader. */
 void propose_hold(struct group *g, bool held);
@@ -202,8 +202,7 @@ uint64_t propose_incarnation(const struct group *g);
 /* ---- linearizable reads (ReadIndex) ---- */
 struct read_index {
     struct list_node node;
-    bool behind;     /* it sees what this node has proposed until now, too, acknowledged or not */
-    uint64_t own;    /* ours: the newest batch of that */
+    uint64_t own;    /* It also sees this node's batches up to this one (propose_newest); or 0. */
     log_index index; /* ours: what must be applied first; before a round, by the lease */
     void (*done)(struct read_index *r); /* this node has applied all that was acknowledged before
                                            read_index_start */

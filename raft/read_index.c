@@ -33,7 +33,6 @@ void read_index_free(struct group *g)
 
 void read_index_start(struct group *g, struct read_index *r)
 {
-    r->own = r->behind ? propose_newest(g) : 0;
     r->index = lease_read_index(g);
     list_push_back(&g->reads.waiting, &r->node);
     group_wake(g);

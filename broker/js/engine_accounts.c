@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/js/api/api.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/push.h"
 #include "broker/js/engine.h"
@@ -47,7 +48,10 @@ static bool fc_deliver(struct sub *s, const struct message *m)
 static bool acks_deliver(struct sub *s, const struct message *m)
 {
     if (trace_only(m->trace)) return true;
-    return is_request(m) && ack_deliver(s->owner, m);
+    struct js_account *ja = s->owner;
+    if (!is_request(m) || !ack_deliver(ja, m)) return false;
+    engine_read_note_write(ja->engine, m->from);
+    return true;
 }
 /* An account without JetStream that imports another's has nothing to say beside it. */
 static bool calls_deliver(struct sub *s, const struct message *m)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "raft/peers/rpc.h"
+#include "raft/propose.h"
 #include "store/base/err.h"
 #include "store/base/reader.h"
 
@@ -550,7 +551,7 @@ void raft_world_read_behind(struct raft_world *w, unsigned id, uint64_t must)
     struct toy_read *t = check_alloc(sizeof *t);
     t->n = &w->n[id];
     t->must = must;
-    t->read.behind = true;
+    t->read.own = propose_newest(t->n->group);
     t->read.done = read_done;
     list_push_back(&w->calls, &t->node);
     read_index_start(t->n->group, &t->read);

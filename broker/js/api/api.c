@@ -284,6 +284,7 @@ int api_propose(struct api_call *c, api_result *done)
     front_request_tag(c->request, c->engine->o.group, replayable);
     c->result = done;
     c->proposal.done = api_proposed;
+    engine_read_note_write(c->engine, c->from);
     if (first) {
         propose_close(c->engine->o.group, &c->proposal);
     } else {
@@ -509,7 +510,7 @@ static bool api_request(struct js_account *ja, const struct message *m)
         c->since.ns -= c->request->age_ns; /* Only differences are used, so it may wrap. */
     }
     c->read.bytes = sizeof *c + c->subject.bytes + c->reply.bytes + c->body.bytes;
-    c->read.behind = true;
+    c->read.after = c->from;
     engine_read(ja, &c->read);
     return true;
 }

@@ -1,20 +1,33 @@
 /* engine_read.c - linearizable reads: all that were asked for in a turn wait for one round, then
  * each is done, an account's in its order. A read that has looked at much continues in a later step
- * of the scheduler, without another round: what it sees is newer still. */
+ * of the scheduler, without another round: what it sees is newer still.
+ *
+ * An API request also waits for the unanswered writes of its own sender, but for no other's: their
+ * sync may take long. Such requests form batches of their own. */
 #include <stdlib.h>
 
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
+#include "raft/propose.h"
 #include "store/base/levels.h"
 
 /* After a request that took this long the next ones wait a little, since another client's publish
  * needs several loop iterations. */
 #define SLOW_NS (20 * NS_PER_MS)
 #define REST_NS (5 * NS_PER_MS)
+/* Two senders rarely share a slot. They then wait for each other's writes. */
+#define WRITER_BITS 14
+#define WRITER_SLOTS (1u << WRITER_BITS)
+#define WROTE_NOW UINT64_MAX
 
 struct engine_read_rounds {
     struct list consumers; /* struct js_consumer whose deliveries wait for the next round. */
     struct list batches;   /* The rounds in flight. */
+    /* By sender: the newest batch of the log that has a command of it. Acks are proposed at the end
+     * of the iteration, so until then the slot holds WROTE_NOW and is listed in `writing`. */
+    uint64_t wrote[WRITER_SLOTS];
+    uint16_t writing[WRITER_SLOTS];
+    size_t writing_count;
 };
 
 struct read_batch {
@@ -88,23 +101,62 @@ static bool is_being_founded(const struct engine *e)
     return state_level(e->o.state) == LEVEL_FIRST && state_stream_each(e->o.state, &at) == NULL;
 }
 
-void engine_read_turn(struct engine *e)
+/* The clients of one front have the same id, so the address is used. */
+static uint16_t slot_of(const struct sender *s)
 {
-    if ((list_empty(&e->reads) && list_empty(&e->reading->consumers)) || is_being_founded(e))
-        return;
+    return (uint16_t)((uintptr_t)s * UINT64_C(0x9e3779b97f4a7c15) >> (64 - WRITER_BITS));
+}
+
+void engine_read_note_write(struct engine *e, const struct sender *from)
+{
+    struct engine_read_rounds *all = e->reading;
+    if (from == NULL || all->wrote[slot_of(from)] == WROTE_NOW) return;
+    CHECK(all->writing_count < WRITER_SLOTS);
+    all->wrote[slot_of(from)] = WROTE_NOW;
+    all->writing[all->writing_count++] = slot_of(from);
+    engine_wake(e);
+}
+
+/* Returns the batch of the log that the read must wait for; 0 if there is none. */
+static uint64_t own_write(const struct engine *e, const struct js_read *r)
+{
+    uint64_t number = r->after == NULL ? 0 : e->reading->wrote[slot_of(r->after)];
+    return number == 0 || propose_passed(e->o.group, number) ? 0 : number;
+}
+
+/* Returns the batch in `batches` whose reads wait for this write, and adds it if it is missing. */
+static struct read_batch *batch_after(struct engine *e, struct list *batches, uint64_t own)
+{
+    LIST_FOREACH (struct read_batch, found, batches, node) {
+        if (found->read.own == own) return found;
+    }
     struct read_batch *b = check_alloc(sizeof *b);
     b->engine = e;
     b->since = env_mono(e->o.env);
     b->read.done = read_batch_done;
+    b->read.own = own;
     list_init(&b->reads);
-    list_splice(&b->reads, &e->reads);
     list_init(&b->consumers);
-    list_splice(&b->consumers, &e->reading->consumers);
-    LIST_FOREACH (struct js_read, read, &b->reads, node) {
-        b->read.behind = b->read.behind || read->behind;
+    list_push_back(batches, &b->node);
+    return b;
+}
+
+void engine_read_turn(struct engine *e)
+{
+    struct engine_read_rounds *all = e->reading;
+    struct list batches;
+    while (all->writing_count != 0)
+        all->wrote[all->writing[--all->writing_count]] = propose_newest(e->o.group);
+    if ((list_empty(&e->reads) && list_empty(&all->consumers)) || is_being_founded(e)) return;
+    list_init(&batches);
+    if (!list_empty(&all->consumers))
+        list_splice(&batch_after(e, &batches, 0)->consumers, &all->consumers);
+    LIST_DRAIN (struct js_read, read, &e->reads, node)
+        list_push_back(&batch_after(e, &batches, own_write(e, read))->reads, &read->node);
+    LIST_DRAIN (struct read_batch, b, &batches, node) {
+        list_push_back(&all->batches, &b->node);
+        read_index_start(e->o.group, &b->read);
     }
-    list_push_back(&e->reading->batches, &b->node);
-    read_index_start(e->o.group, &b->read);
 }
 
 bool engine_read_full(const struct js_account *ja)

@@ -11,7 +11,9 @@ struct js_read {
     struct js_account *account; /* set by engine_read */
     void (*done)(struct js_read *r);
     size_t bytes; /* held by it: it may wait for more than its round */
-    bool behind; /* it sees what this node's clients sent before it without waiting for an answer */
+    /* It also sees the earlier writes of this sender, answered or not. The read's owner keeps the
+     * reference. May be NULL. */
+    const struct sender *after;
     unsigned tries; /* times it met a damaged message */
     uint64_t block; /* that must be read first; 0: any */
     uint8_t block_tries;
@@ -21,6 +23,9 @@ struct js_read {
 };
 void engine_read_init(struct engine *e);
 void engine_read(struct js_account *ja, struct js_read *r);
+/* Notes that a command of this sender is proposed in this event-loop iteration. NULL is harmless.
+ */
+void engine_read_note_write(struct engine *e, const struct sender *from);
 /* While nobody leads, all who ask wait: is that enough? Then who comes is not answered. */
 bool engine_read_full(const struct js_account *ja);
 /* r goes, with all that it holds. Harmless for one that never began. */

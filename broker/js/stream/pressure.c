@@ -1,6 +1,7 @@
 #include "broker/js/stream/pressure.h"
 
 #include "broker/core/sender.h"
+#include "broker/js/common/engine_read.h"
 #include "store/messages/store_prepare.h"
 #include "store/state/consumer/audience.h"
 
@@ -62,6 +63,7 @@ size_t pressure_weight(struct stream *s, struct text subject)
 
 void pressure_published(struct engine *e, const struct message *m, size_t weight)
 {
+    engine_read_note_write(e, m->from);
     if (e->o.pressure == NULL) return;
     e->pressure->fanout += weight;
     update(e, false);

@@ -96,6 +96,16 @@ uint64_t propose_outstanding(const struct group *g)
     (void)g;
     return world->open.bytes;
 }
+uint64_t propose_newest(const struct group *g)
+{
+    (void)g;
+    return 0;
+}
+bool propose_passed(const struct group *g, uint64_t number)
+{
+    (void)g, (void)number;
+    return true;
+}
 uint64_t propose_incarnation(const struct group *g)
 {
     (void)g;
