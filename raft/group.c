@@ -155,10 +155,39 @@ void group_restart_core(struct group *g)
     group_wake(g);
 }
 
+/* Returns true if nothing but the leader's heartbeat is due soon. A follower that has missed one
+ * ticks quickly again, long before its election timeout. */
+static bool is_idle(struct group *g)
+{
+    if (!group_running(g) || guard_leader(g) == 0 || g->o.read_leases) return false;
+    if (g->handover.active || g->pump.index != log_last(g->log) || !log_idle(g->log)) return false;
+    if (propose_outstanding(g) != 0) return false;
+    if (!core_peek_leads(g->raft))
+        return core_peek_timer_age_ms(g->raft, io_now_ms(g)) < 2 * CORE_HEARTBEAT_MS;
+    LIST_FOREACH (const struct peer, p, &g->peers, node) {
+        if (p->up && p->acked != log_last(g->log) && core_peek_member(g->raft, p->id)) return false;
+    }
+    return true;
+}
+
+static void schedule_tick(struct group *g, bool idle)
+{
+    uint64_t now_ns = env_mono(g->env).ns, ns = CORE_TICK_MS * NS_PER_MS;
+    if (idle && !core_peek_leads(g->raft)) {
+        ns = CORE_HEARTBEAT_MS * NS_PER_MS;
+    } else if (idle && g->keepalive_due.ns > now_ns) {
+        ns = g->keepalive_due.ns - now_ns;
+    }
+    g->tick_due.ns = now_ns + ns;
+    env_timer_start(&g->tick, ns);
+}
+
 static void turn(struct env_defer *d)
 {
     struct group *g = CONTAINER_OF(d, struct group, turn);
     if (g->closing) return;
+    bool tick_is_far = g->tick_due.ns > env_mono(g->env).ns + CORE_TICK_MS * NS_PER_MS;
+    if (tick_is_far && !is_idle(g)) schedule_tick(g, false);
     if (g->restarting) restart_step(g);
     handover_tick(g);
     if (!group_running(g)) return;
@@ -195,8 +224,7 @@ static void tick(struct env_timer *t)
     uint64_t now_ns = env_mono(g->env).ns;
     uint64_t late_ns = now_ns > g->tick_due.ns ? now_ns - g->tick_due.ns : 0;
     pace_account_stall(g);
-    g->tick_due.ns = now_ns + CORE_TICK_MS * NS_PER_MS;
-    env_timer_start(t, CORE_TICK_MS * NS_PER_MS);
+    schedule_tick(g, false);
     group_wake(g);
     if (!group_running(g)) return;
     guard_stall(g, late_ns);
@@ -212,6 +240,7 @@ static void tick(struct env_timer *t)
     clock_tick(g);
     pace_tick(g);
     once_a_second(g, now_ns);
+    if (is_idle(g)) schedule_tick(g, true);
 }
 
 /* ---- from the log ---- */
@@ -404,8 +433,7 @@ int group_start(struct group *g, node_id self)
                       << 32; /* an answer to an earlier process is none to us */
     g->o.sm.log_durable(g->o.sm.ctx, log_durable(g->log));
     io_start(g);
-    g->tick_due.ns = env_mono(g->env).ns + CORE_TICK_MS * NS_PER_MS;
-    env_timer_start(&g->tick, CORE_TICK_MS * NS_PER_MS);
+    schedule_tick(g, false);
     stirred(g);
     return 0;
 }
