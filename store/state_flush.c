@@ -28,7 +28,7 @@
 #define THAW_PAGES 256            /* In one step: 3 ms if they hold message ids. */
 
 struct flush {
-    struct env_job job;
+    struct env_job job, sync_job;
     struct store *store;
     struct store_at at;
     struct kv_batch *batch;
@@ -96,6 +96,17 @@ static void add_pages(struct flush *f)
     free(all);
 }
 
+static void sync_run(struct env_job *job)
+{
+    const struct store *s = CONTAINER_OF(job, struct flush, sync_job)->store;
+    s->sync_log(s->ctx);
+}
+
+static void sync_done(struct env_job *job)
+{
+    (void)job; /* The worker has gone on to the flush. */
+}
+
 static void job_run(struct env_job *job)
 {
     struct flush *f = CONTAINER_OF(job, struct flush, job);
@@ -104,7 +115,6 @@ static void job_run(struct env_job *job)
     if (BUG(STORE_FILES_BEFORE_STATE) && f->rc == 0) f->rc = segments_delete(kv, &f->runs);
     if (!BUG(STORE_STATE_BEFORE_DATA) && f->rc == 0) f->rc = kv->ops->flush(kv, KV_DATA, true);
     if (f->rc != 0) return;
-    if (f->store->sync_log != NULL) f->store->sync_log(f->store->ctx);
     add_pages(f);
     f->rc = kv->ops->write(kv, f->batch);
     if (f->rc == 0) f->rc = kv->ops->flush(kv, KV_STATE, true);
@@ -288,6 +298,8 @@ int store_flush(struct store *s,
     pages_freeze(&s->pages);
     s->flushed_at = s->log_at;
     store_writer_flush_queue(s);
+    f->sync_job = (struct env_job){.run = sync_run, .done = sync_done};
+    if (s->sync_log != NULL) env_submit(s->env, s->worker, &f->sync_job);
     env_submit(s->env, s->worker, &f->job);
     return 0;
 }

@@ -5,7 +5,7 @@
 
 /* clang-format off */
 LOGGER_CODE(DISK_SLOW, "DISK-SLOW",
-    "Syncs of the Raft log on this node take longer than 100 ms. A publish waits for a sync on a majority of the nodes.",
+    "Syncs of the Raft log on this node take longer than 100 ms, or one takes over 2 s. A publish waits for a sync on a majority of the nodes.",
     "Check the volume's latency and what else uses it, or move the store to a faster disk.");
 LOGGER_CODE(BACKUP_TIME, "BACKUP-TIME-NOT-SAVED",
     "The time of the last backup could not be written to the store directory. The backup itself is not affected.",

@@ -100,6 +100,8 @@ function drawVerdict(status) {
     `${size(status.totals.bytes)} stored`,
     status.last_backup ? `last backup ${ago(status, status.last_backup)}` : "no backup yet",
     ...encryption(status.nodes.filter((node) => node.role !== "none")),
+    ...status.nodes.filter((node) => node.deferred_sync_ns)
+      .map((node) => `syncs deferred by ${node.deferred_sync_ns / 1e9} s`),
   ];
   setVerdict(status.status, headlines[status.status], facts.map(unbroken).join(" \u00b7 "));
   replace("findings", ...status.findings.map(finding));

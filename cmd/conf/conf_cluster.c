@@ -61,6 +61,15 @@ static void check_remote(struct conf *c)
     }
 }
 
+/* A member that forgot an acknowledged entry could make the other nodes lose theirs. */
+static void check_deferred_sync(struct conf *c)
+{
+    if (c->node.deferred_sync_ns == 0 || c->cluster.listen.port == 0) return;
+    conf_value_error(c, NULL,
+                     "jetstream.deferred_sync is for a single node, but a cluster port is set; "
+                     "remove one of them");
+}
+
 /* `permissions` inside `authorization` is the older spelling; the newer one wins. */
 static void finish_permissions(struct conf *c)
 {
@@ -146,6 +155,7 @@ void conf_cluster_finish(struct conf *c)
     check_port(c);
     check_hosts(c);
     check_remote(c);
+    check_deferred_sync(c);
     finish_credentials(c);
     check_credentials(c);
 }

@@ -285,7 +285,7 @@ static int open_state(struct node *n, const char *data_dir)
                                .kv = kv,
                                .budget_bytes = budget,
                                .ready = store_ready,
-                               .sync_log = node_flush_sync_log,
+                               .sync_log = n->o.deferred_sync_ns != 0 ? node_flush_sync_log : NULL,
                                .ctx = n};
     /* The log goes only as far as the state is durable. */
     if (n->o.disk_reserve != 0) so.flush_bytes = node_disk_flush_bytes(n->o.env, data_dir);

@@ -11,6 +11,8 @@
 
 #define COLUMNS 100
 #define INDENT 10
+#define NOTABLE_SYNC_MS 5.0
+#define RENAME_WRITES 800 /* OpenCloud's id cache, for a folder of 200 files. */
 
 /* The exit statuses of a Nagios plugin. */
 enum verdict { VERDICT_OK, VERDICT_WARNING, VERDICT_CRITICAL, VERDICT_UNKNOWN };
@@ -166,6 +168,39 @@ static bool all_encrypted(const json_t *nodes)
     return encrypted != 0;
 }
 
+/* Explains a sync time that users notice, also below the threshold of `disk_slow`. */
+static void print_syncs(const json_t *nodes)
+{
+    char text[512];
+    double sync_ms = 0;
+    double deferred_s = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        double ms = json_number_value(json_object_get(node, "sync_ns")) / 1e6;
+        if (ms > sync_ms) sync_ms = ms;
+        deferred_s += json_number_value(json_object_get(node, "deferred_sync_ns")) / 1e9;
+    }
+    if (deferred_s != 0) {
+        (void)snprintf(text, sizeof text,
+                       "jetstream.deferred_sync is set, so acks do not wait for the disk. A power "
+                       "cut loses the writes of the last %g s.",
+                       deferred_s);
+    } else if (sync_ms >= NOTABLE_SYNC_MS) {
+        (void)snprintf(text, sizeof text,
+                       "A sync takes %.0f ms, and ocis waits for one with each event and cache "
+                       "entry. At that pace, renaming a folder of 200 files takes %.0f s. Move the "
+                       "store to an SSD%s.",
+                       sync_ms, sync_ms * RENAME_WRITES / 1e3,
+                       json_array_size(nodes) != 1
+                           ? ""
+                           : ", or set jetstream.deferred_sync (GANNET_DEFERRED_SYNC) and accept "
+                             "that a power cut loses the last writes");
+    } else {
+        return;
+    }
+    print_paragraph("Disk:", text);
+}
+
 static void print_text(const json_t *status, const json_t *findings)
 {
     size_t count = json_array_size(findings);
@@ -182,6 +217,7 @@ static void print_text(const json_t *status, const json_t *findings)
     bool stopped = json_object_get(status, "scope") != NULL;
     printf("%s", stopped ? ". " : ", as seen from ");
     print_member(status, stopped ? "scope" : "server_name", ".\n");
+    print_syncs(json_object_get(status, "nodes"));
 }
 
 static void print_json(json_t *findings, enum verdict verdict)

@@ -76,7 +76,7 @@ struct env_ops {
     int (*unlink)(struct env *, const char *path);
     int (*mkdir)(struct env *, const char *path); /* with parents; present is fine */
     int (*dir_sync)(struct env *, const char *path);
-    /* One call per entry but . and ..; names are valid for the call. */
+    /* One call per entry but those of file_is_litter; names are valid for the call. */
     int (*dir_list)(struct env *, const char *path, void (*entry)(void *ctx, const char *name), void *ctx);
     int (*disk_space)(struct env *, const char *path, uint64_t *total_bytes, uint64_t *free_bytes);
 };

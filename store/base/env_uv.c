@@ -30,6 +30,7 @@
 #include <uv.h>
 
 #include "store/base/err.h"
+#include "store/base/file.h"
 #include "store/base/logger.h"
 #include "store/base/priority.h"
 #include "store/base/scheduler.h"
@@ -526,11 +527,11 @@ static int uv_rename(struct env *e, const char *from, const char *to)
     return rename(from, to) == 0 ? 0 : missing_or_failed("rename", from, errno);
 }
 
-/* A directory too, when it is empty. */
+/* A directory too, when dir_list shows nothing in it. */
 static int uv_unlink(struct env *e, const char *path)
 {
     (void)e;
-    if (remove(path) == 0) return 0;
+    if (remove(path) == 0 || (errno == ENOTEMPTY && file_remove_littered(path))) return 0;
     return errno == ENOTEMPTY ? E_EXISTS : missing_or_failed("delete", path, errno);
 }
 
@@ -576,8 +577,7 @@ uv_dir_list(struct env *e, const char *path, void (*entry)(void *ctx, const char
     if (d == NULL) return missing_or_failed("list", path, errno);
     errno = 0;
     for (struct dirent *found; (found = readdir(d)) != NULL; errno = 0) {
-        if (strcmp(found->d_name, ".") == 0 || strcmp(found->d_name, "..") == 0) continue;
-        entry(ctx, found->d_name);
+        if (!file_is_litter(found->d_name)) entry(ctx, found->d_name);
     }
     int rc = errno == 0 ? 0 : failed("list", path, errno);
     closedir(d);

@@ -1,8 +1,11 @@
 #include "store/base/file.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "store/base/err.h"
 
@@ -79,4 +82,53 @@ ptrdiff_t file_read_external(const char *path, void *to, size_t bytes_max)
     (void)fclose(file);
     errno = failure;
     return failure == 0 ? (ptrdiff_t)got : -1;
+}
+
+bool file_is_litter(const char *name)
+{
+    static const char *const names[] = {"@eaDir",
+                                        "@tmp",
+                                        "@Recycle",
+                                        "@Recently-Snapshot",
+                                        "@sharebin",
+                                        "#recycle",
+                                        "#snapshot",
+                                        "~snapshot",
+                                        "$RECYCLE.BIN",
+                                        "Thumbs.db",
+                                        "Icon\r",
+                                        "desktop.ini",
+                                        "CACHEDIR.TAG",
+                                        "Network Trash Folder",
+                                        "Temporary Items",
+                                        "lost+found",
+                                        "ehthumbs.db",
+                                        "__MACOSX",
+                                        "System Volume Information"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (strcasecmp(name, names[i]) == 0) return true;
+    }
+    return name[0] == '.';
+}
+
+static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *place)
+{
+    (void)info, (void)type, (void)place;
+    return remove(path);
+}
+
+bool file_remove_littered(const char *dir)
+{
+    DIR *d = opendir(dir);
+    bool only_litter = d != NULL;
+    errno = 0;
+    for (const struct dirent *entry; only_litter && (entry = readdir(d)) != NULL;) {
+        only_litter = file_is_litter(entry->d_name);
+    }
+    if (errno != 0) only_litter = false; /* The list is incomplete. */
+    if (d != NULL) closedir(d);
+    if (only_litter && nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0)
+        return true;
+    errno = ENOTEMPTY;
+    return false;
 }

@@ -26,3 +26,9 @@ NODISCARD int file_replace(struct env *env,
 /* Reads up to bytes_max from a file or pipe that is not part of the store, such as a certificate or
  * a file in /proc. The simulator does not replace it. Returns the count, or -1 with errno set. */
 ptrdiff_t file_read_external(const char *path, void *to, size_t bytes_max);
+
+/* Returns true for the names that a desktop, a NAS or a network file system leaves in any folder,
+ * such as .DS_Store, @eaDir and Thumbs.db. Gannet gives no file such a name. */
+bool file_is_litter(const char *name);
+/* Deletes a folder that holds only such entries. Returns false, with errno set, if it is left. */
+bool file_remove_littered(const char *dir);

@@ -11,6 +11,7 @@
 
 #include "store/base/check.h"
 #include "store/base/err.h"
+#include "store/base/file.h"
 #include "store/base/logger.h"
 #include "store/kv/rocks_cipher.h"
 
@@ -89,7 +90,7 @@ int rocks_error_check_folder(const char *dir, bool *fresh)
     if (d != NULL) errno = 0;
     for (struct dirent *found; d != NULL && (found = readdir(d)) != NULL; errno = 0) {
         current |= strcmp(found->d_name, "CURRENT") == 0;
-        tables |= contains(found->d_name, ".sst");
+        tables |= contains(found->d_name, ".sst") && !file_is_litter(found->d_name);
     }
     int number = errno;
     if (d != NULL) closedir(d);

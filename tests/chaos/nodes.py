@@ -17,7 +17,7 @@ import servers
 
 # fault: (bytes, how it is mounted). commit=600: the file system writes what it must, hardly anything by its own timer.
 IMAGES = {"power-loss": (2 << 30, "loop,commit=600"), "fill": (256 << 20, "loop")}
-IMAGES["power-all"] = IMAGES["power-loss"]
+IMAGES["power-all"] = IMAGES["power-deferred"] = IMAGES["power-loss"]
 ACCOUNTS = """
 accounts { SYS { users [ {user: sys, password: sys} ] }, A { users [ {user: a, password: a} ], jetstream: enabled } }
 system_account: SYS

@@ -111,6 +111,9 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
     if (figures[VITAL_SYNC_NS] > VITALS_SLOW_SYNC_NS) {
         findings_add(f, CONDITION_DISK_SLOW, "A sync takes %" PRIu64 " ms on %s.",
                      figures[VITAL_SYNC_NS] / NS_PER_MS, name);
+    } else if (figures[VITAL_LONG_SYNC_NS] != 0) {
+        findings_add(f, CONDITION_DISK_SLOW, "A recent sync took over %" PRIu64 " s on %s.",
+                     figures[VITAL_LONG_SYNC_NS] / NS_PER_S, name);
     }
     check_certificate(f, name, figures[VITAL_CERTIFICATE_S], now_ns);
     if (figures[VITAL_HELD_LEVEL] != 0) {

@@ -109,6 +109,7 @@ static void write_node(const struct roster_node *n, struct json_out *j)
         const char *key;
     } shown[] = {
         {VITAL_SYNC_NS, "sync_ns"},
+        {VITAL_DEFERRED_SYNC_NS, "deferred_sync_ns"},
         {VITAL_DISK_BYTES, "disk_bytes"},
         {VITAL_DISK_FREE_BYTES, "disk_free"},
         {VITAL_MEMORY_BYTES, "budget_used"},

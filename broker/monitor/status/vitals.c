@@ -51,7 +51,9 @@ struct vitals {
     uint64_t sync_count, sync_sum_ns; /* The histogram as of `sampled`. */
     struct sync_sample syncs[SYNC_SAMPLES];
     size_t sync_next;
-    struct mono slow_log_due;
+    struct mono slow_log_due, long_log_due;
+    uint64_t writing_ns;       /* The age of the write in flight, as of `sampled`. */
+    struct mono long_sync_at;  /* The last sample that found a sync of over two seconds. */
     struct env_worker *worker; /* NULL: this node has no store. */
     struct directory_job directory;
     struct mono directory_due;
@@ -168,6 +170,31 @@ static uint64_t typical_sync_ns(const struct vitals *v, struct mono now)
     return count < SYNC_SAMPLES_MIN && median > VITALS_SLOW_SYNC_NS ? 0 : median;
 }
 
+static const char *who_waits(const struct group *g)
+{
+    return group_times(g).deferred_sync != 0 ? "a power cut would lose that much more"
+                                             : "publishes wait for the disk";
+}
+
+/* The median hides one long sync. Two samples must see it, or it may be a pause of this process. */
+static void sample_long_sync(struct vitals *v, const struct group *g, struct mono now)
+{
+    uint64_t before_ns = v->writing_ns;
+    v->writing_ns = group_times(g).writing;
+    bool recent = v->long_sync_at.ns != 0 && now.ns - v->long_sync_at.ns < SYNC_MEMORY_NS;
+    if (!recent) v->figures[VITAL_LONG_SYNC_NS] = 0;
+    if (v->writing_ns <= SYNC_HANGS_NS || before_ns < SYNC_HANGS_NS / 2) return;
+    if (!recent || v->writing_ns > v->figures[VITAL_LONG_SYNC_NS])
+        v->figures[VITAL_LONG_SYNC_NS] = v->writing_ns;
+    v->long_sync_at = now;
+    if (now.ns < v->long_log_due.ns) return;
+    v->long_log_due.ns = now.ns + SLOW_LOG_EVERY_NS;
+    LOG_CODE(WRN, LOG_DISK_SLOW,
+             "One sync of the Raft log in %s has taken %" PRIu64
+             " s so far, and %s. Check what else uses the disk, and whether it spins down",
+             v->directory.store.dir, v->writing_ns / NS_PER_S, who_waits(g));
+}
+
 static void sample_syncs(struct vitals *v, const struct group *g, struct mono now)
 {
     const struct stats_histogram *h = group_times(g).sync;
@@ -184,8 +211,8 @@ static void sample_syncs(struct vitals *v, const struct group *g, struct mono no
     v->slow_log_due.ns = now.ns + SLOW_LOG_EVERY_NS;
     LOG_CODE(WRN, LOG_DISK_SLOW,
              "Syncs of the Raft log in %s take %" PRIu64
-             " ms, and publishes wait for them. Check the volume or use a faster one",
-             v->directory.store.dir, typical_ns / NS_PER_MS);
+             " ms, and %s. Check the volume or use a faster one",
+             v->directory.store.dir, typical_ns / NS_PER_MS, who_waits(g));
 }
 
 /* ---- the sample ---- */
@@ -219,6 +246,8 @@ static void sample_jetstream(struct vitals *v, struct mono now)
     v->figures[VITAL_HELD_LEVEL] = holds ? level : 0;
     v->figures[VITAL_ENCRYPTION] = vitals_encryption(v->m->env);
     v->figures[VITAL_READ_LEASES] = v->m->o->read_leases;
+    v->figures[VITAL_DEFERRED_SYNC_NS] = group_times(p->group).deferred_sync;
+    sample_long_sync(v, p->group, now);
     sample_syncs(v, p->group, now);
 }
 

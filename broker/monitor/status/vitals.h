@@ -38,6 +38,8 @@ enum vital {
     VITAL_FRONT_WAITS,      /* Of a front: its accounts that no hub node serves. */
     VITAL_REMOTES_DOWN,     /* Other remotes without a link. */
     VITAL_READ_LEASES,      /* 1: it has the setting read_leases. */
+    VITAL_DEFERRED_SYNC_NS, /* Its setting deferred_sync. */
+    VITAL_LONG_SYNC_NS,     /* The longest recent sync, if it took over two seconds. */
     VITALS
 };
 

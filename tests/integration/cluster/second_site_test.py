@@ -212,8 +212,7 @@ def test_busy_main_site_keeps_no_log_for_an_absent_remote_node(env):
         body = os.urandom(1_000_000)
         for _ in range(200):
             client.js_pub("s.a", body)
-        # A node trims its log when it applies an entry, so the site stays busy.
-        eventually(lambda: client.js_pub("s.a") and log_bytes(main[0]) < 150_000_000, 90, "a trimmed log")
+        eventually(lambda: log_bytes(main[0]) < 40_000_000, 90, "a trimmed log")  # Without another write.
         last = client.js_pub("s.a")["seq"]
     far.start(wait=False)
     catch_up(main, far)

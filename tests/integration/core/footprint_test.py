@@ -55,13 +55,8 @@ def test_memory_and_disk_follow_the_data_that_is_kept(stateful_set):
         read += len(client.fetch("S", "D", min(16, last - read), 30))
     assert pod.figure("status", "VmHWM") * 1024 < 140 * MIB
     client.api("STREAM.PURGE.S")
-
-    def is_small():
-        client.js_pub("s", "x", 30)  # A node trims its log when it applies an entry.
-        # After a burst the log keeps up to three segments of 8 MiB: two in use, and a spare one.
-        return disk_bytes(pod, "log/*.log") <= 25 * MIB and disk_bytes(pod, "data/*.sst") < MIB
-
-    eventually(is_small, 90, "free space", 0.5)
+    files = ("log/*.log", "data/*")
+    eventually(lambda: sum(disk_bytes(pod, pattern) for pattern in files) < 24 * MIB, 90, "free space", 0.5)
 
 
 def test_single_publishes_reuse_a_short_log(stateful_set):

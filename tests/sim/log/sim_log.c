@@ -38,6 +38,8 @@ struct world {
     struct op ops[OPS_MAX];   /* since the last start */
     size_t ops_count;
     log_index durable; /* announced */
+    uint64_t deferred_ns;              /* The option of this start. */
+    uint64_t announced_ns[ENTRIES_MAX]; /* By index; 0 for an entry that was loaded. */
     uint64_t votes_announced, votes_asked;
     size_t vote_ops[OPS_MAX];
     log_term term;
@@ -206,6 +208,8 @@ static void on_durable(void *ctx, log_index index)
 {
     struct world *w = ctx;
     if (index > w->now->last) sim_fail(w->sim, "announced more than was appended");
+    for (log_index i = w->durable + 1; i <= index; i++)
+        w->announced_ns[i] = w->sim->now_ns;
     w->durable = index;
 }
 
@@ -277,6 +281,8 @@ static void start(void *ctx)
                             .on_durable = on_durable,
                             .on_vote_durable = on_vote_durable,
                             .ctx = w};
+    if (w->sim->seed % 3 == 0 && w->starts % 5 != 4)
+        o.deferred_sync_ns = sim_log_uniform(w->sim, NS_PER_MS, 2 * NS_PER_S);
     /* In every second run, three starts of four write encrypted entries. */
     static struct cipher_keys keys = {.count = 1, .at[0].id = 1};
     keys.current = w->starts % 4 != 3;
@@ -287,6 +293,8 @@ static void start(void *ctx)
     w->ops_count = 0;
     w->votes_announced = w->votes_asked = 0;
     w->durable = log_durable(w->log);
+    w->deferred_ns = o.deferred_sync_ns;
+    memset(w->announced_ns, 0, (w->durable + 1) * sizeof w->announced_ns[0]);
     struct log_facts f = *log_facts(w->log);
     f.boots++;
     rc = log_facts_store(w->log, &f);
@@ -295,12 +303,22 @@ static void start(void *ctx)
     w->starts++;
 }
 
+/* A power cut may take the entries whose sync was not due, or had to wait for another one. */
+static void excuse_deferred(struct world *w)
+{
+    uint64_t sync_ns = w->disk.slow_ns_max + 200 * NS_PER_MS;
+    while (w->deferred_ns != 0 && w->announced_ns[w->durable] != 0 &&
+           w->sim->now_ns - w->announced_ns[w->durable] < w->deferred_ns + 2 * sync_ns)
+        w->durable--;
+}
+
 static void crash(struct world *w)
 {
     enum sim_crash how = sim_chance(w->sim, 300) ? SIM_KILL : SIM_POWER;
     sim_trace(w->sim, "%s", how == SIM_KILL ? "kill" : "power failure");
     sim_env_crash(w->env);
     sim_disk_crash(&w->disk, how);
+    if (how == SIM_POWER) excuse_deferred(w);
 }
 
 /* Until one start isn't cut itself. */
@@ -310,7 +328,9 @@ static void restart(struct world *w)
         w->env = sim_env_new(w->sim, &w->disk, 0);
         if (sim_chance(w->sim, 300)) w->disk.die_in = 1 + sim_below(w->sim, 12);
         if (sim_env_call(w->env, start, w)) break;
-        sim_disk_crash(&w->disk, sim_chance(w->sim, 500) ? SIM_KILL : SIM_POWER);
+        enum sim_crash how = sim_chance(w->sim, 500) ? SIM_KILL : SIM_POWER;
+        sim_disk_crash(&w->disk, how);
+        if (how == SIM_POWER) excuse_deferred(w);
     }
     w->disk.die_in = 0;
     sim_trace(w->sim, "start %u: %llu..%llu", w->starts, (unsigned long long)log_first(w->log),

@@ -153,8 +153,8 @@ groups:
           severity: warning
         annotations:
           summary: "A disk is slow"
-          description: "Syncs of the Raft log take longer than 100 ms. Every publish waits for a sync on a majority of the nodes. `gannet doctor` and the status page give the details."
-          action: "Check the volume's latency and what else uses it, or move the store to a faster disk."
+          description: "Syncs of the Raft log take longer than 100 ms, or one took over 2 s in the last five minutes. Every publish waits for a sync on a majority of the nodes, and ocis gives up after 5 s. `gannet doctor` and the status page give the details."
+          action: "Check the volume's latency and what else uses it, or move the store to a faster disk. A single node can set `jetstream.deferred_sync`, and then loses its last writes in a power cut."
       - alert: GannetDiskFilling
         expr: max by (job, namespace) (nats_gannet_condition{condition="disk_filling"}) > 0
         for: 5m

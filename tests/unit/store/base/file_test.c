@@ -38,10 +38,40 @@ static void a_replaced_file_has_nothing_of_a_stale_temporary(void **test)
     env_uv_free(env);
 }
 
+static void count_name(void *ctx, const char *name)
+{
+    (void)name;
+    ++*(unsigned *)ctx;
+}
+
+static void litter_is_not_listed_and_is_deleted_with_its_folder(void **test)
+{
+    (void)test;
+    char dir[] = "/tmp/gannet-file-XXXXXX";
+    char path[64];
+    unsigned count = 0;
+    struct env *env = env_uv_new();
+    assert_non_null(mkdtemp(dir));
+    (void)snprintf(path, sizeof path, "%s/@eaDir/index", dir);
+    assert_int_equal(env->ops->mkdir(env, path), 0);
+    assert_int_equal(file_replace(env, dir, ".DS_Store", "a", TEXT("litter")), 0);
+    (void)snprintf(path, sizeof path, "%s/a", dir);
+    assert_int_equal(file_write(env, path, TEXT("data")), 0);
+
+    assert_int_equal(env->ops->dir_list(env, dir, count_name, &count), 0);
+    assert_int_equal(count, 1);
+    assert_int_equal(env->ops->unlink(env, dir), E_EXISTS);
+    assert_int_equal(env->ops->unlink(env, path), 0);
+    assert_int_equal(env->ops->unlink(env, dir), 0);
+    assert_int_equal(access(dir, F_OK), -1);
+    env_uv_free(env);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_replaced_file_has_nothing_of_a_stale_temporary),
+        cmocka_unit_test(litter_is_not_listed_and_is_deleted_with_its_folder),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
