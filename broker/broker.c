@@ -263,6 +263,7 @@ static int open_monitor(struct broker *b)
 int broker_open(struct broker_options *o, const struct broker_parts *p, struct broker **out)
 {
     broker_options_complete(o);
+    o->js_api_level = JS_API_LEVEL;
     struct broker *b = check_alloc(sizeof *b);
     b->o = o;
     b->parts = *p;
@@ -381,6 +382,7 @@ enum broker_health broker_health(struct broker *b, char *line, size_t bytes)
 void broker_reload(struct broker *b)
 {
     broker_options_complete(b->o);
+    b->o->js_api_level = JS_API_LEVEL;
     b->monitor.config_ns = env_wall_ns(b->o->env);
     resolver_reload(b->resolver);
     sys_accounts(b->sys);

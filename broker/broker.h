@@ -5,27 +5,18 @@
 #include "broker/account/account.h"
 #include "broker/core/broker_options.h"
 #include "broker/core/router.h"
+#include "broker/monitor/common/broker_parts.h"
 #include "cluster/cluster.h"
 #include "raft/group.h"
 #include "store/state/state.h"
 
 struct broker;
 
-/* The parts that node.c made before; group, state and cluster may be NULL (no JetStream, no cluster). */
-struct broker_parts {
-    struct group *group;
-    struct state *state;
-    struct cluster *cluster;
-    node_id self;
-    bool remote; /* This node is at a second site, and takes no clients. */
-    const bool *apply_stands_still; /* The node keeps it up to date; may be NULL. */
-};
 /* Fills in what the options leave open: server_id, and the defaults of nats-server for limits and times. Opens
  * monitoring, not the client listener. On an error *out is set all the same and wants broker_close. E_ADDRINUSE, E_NET. */
 NODISCARD int broker_open(struct broker_options *o, const struct broker_parts *p, struct broker **out);
 /* E_ADDRINUSE; E_CANCELED: it is a lame duck, which lets nobody in. */
 NODISCARD int broker_listen(struct broker *b);
-enum broker_health { BROKER_READY, BROKER_NOT_READY, BROKER_STALLED };
 /* Judges as /readyz and /livez do, and writes a line for the operator. */
 enum broker_health broker_health(struct broker *b, char *line, size_t bytes);
 struct router *broker_router(struct broker *b);

@@ -2,7 +2,6 @@
 #include "broker/core/broker_options.h"
 
 #include "broker/account/nkey.h"
-#include "broker/js/common/js.h"
 #include "store/base/limits.h"
 
 #define LEAF_PING_NS                                                                               \
@@ -46,5 +45,4 @@ void broker_options_complete(struct broker_options *o)
     default_u64(&o->leaf.ping_max, o->ping_max);
     default_u64(&o->leaf.write_deadline_ns, o->write_deadline_ns);
     if (o->server_name == NULL) o->server_name = o->server_id;
-    o->js_api_level = JS_API_LEVEL;
 }

@@ -3,10 +3,10 @@
  * Source: protocol reference, sections 4 and 15. */
 #pragma once
 
-#include "broker/broker.h"
 #include "broker/client/listener.h"
 #include "broker/js/engine.h"
 #include "broker/monitor/common/answer.h"
+#include "broker/monitor/common/broker_parts.h"
 #include "broker/monitor/current.h"
 #include "broker/monitor/status/lag.h"
 #include "broker/monitor/status/standstill.h"

@@ -4,7 +4,7 @@
 
 #include "broker/client/account_conns.h"
 #include "broker/core/ingress.h"
-#include "broker/js/bystander.h"
+#include "broker/peers/bystander.h"
 #include "cluster/interest.h"
 
 struct leaf;

@@ -5,9 +5,6 @@ fault also deletes its row. A name is the test's function with its parameters, a
 """
 
 FAULTS: dict[str, list[str]] = {
-    "A node without JetStream does not send its client's rights with a stream's config.": [
-        "test_a_stream_republishes_only_where_its_creator_is_not_denied[no_jetstream]",
-    ],
     "An ack subject with further tokens at its end does not cross a leaf link.": [
         "test_long_ack_subjects_may_have_more_tokens[leaf]",
     ],

@@ -23,8 +23,8 @@
 static const struct api_endpoint api_endpoints[] = {
     /* after $JS.API.                flags                                   answer type                          handler */
     {"INFO",                         0,                                      "account_info_response",             api_account_info},
-    {"STREAM.CREATE.*",              0,                                      "stream_create_response",            api_stream_create},
-    {"STREAM.UPDATE.*",              API_TIMELY | API_SETTLED,               "stream_update_response",            api_stream_update},
+    {"STREAM.CREATE.*",              API_RIGHTS,                             "stream_create_response",            api_stream_create},
+    {"STREAM.UPDATE.*",              API_TIMELY | API_SETTLED | API_RIGHTS,  "stream_update_response",            api_stream_update},
     {"STREAM.NAMES",                 0,                                      "stream_names_response",             api_stream_names},
     {"STREAM.LIST",                  0,                                      "stream_list_response",              api_stream_list},
     {"STREAM.INFO.*",                API_STREAM,                             "stream_info_response",              api_stream_info},

@@ -2,7 +2,8 @@
  * The functions only read their arguments. Times are nanoseconds since 1970. */
 #pragma once
 
-#include "broker/broker.h"
+#include "broker/core/broker_options.h"
+#include "broker/monitor/common/broker_parts.h"
 #include "broker/monitor/status/findings.h"
 #include "broker/monitor/status/roster.h"
 #include "store/state/consumer/consumer.h"

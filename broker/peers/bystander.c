@@ -1,5 +1,5 @@
 /* bystander.c - see bystander.h. */
-#include "broker/js/bystander.h"
+#include "broker/peers/bystander.h"
 
 #include "broker/js/stream/engine_nobody.h"
 #include "store/base/logger.h"
