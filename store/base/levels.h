@@ -82,6 +82,7 @@ enum {
     LEVEL_LEASES = 5,           /* Read leases, and the file that notes them (raft/peers/lease.h). */
 
     /* Version 0.4.0 */
+    LEVEL_POLICIES = 6,         /* Policies, gannet.delete_marker_age and gannet.extend_ack_wait. */
     LEVEL_TTL_GRAMMAR = 6,      /* Apply reads Nats-TTL as the node of a publisher does (old_ttl.h). */
     LEVEL_BOUNDS = 6,           /* Sequences end at LIMIT_SEQUENCE, counts and rollups pass a gap at
                                  * once, and restores and remote copies take all that can be stored. */

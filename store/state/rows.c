@@ -6,6 +6,7 @@
  *   g                            u32 next account, next stream, next consumer; i64 now; age_clock.c; u64 digest
  *   v                            u32 feature level; none: 1
  *   m                            level 4: i64 max_memory_store, i64 max_file_store
+ *   y                            level 6: policies.h
  *   a u32 account                text16 name, 7 x i64 and u8 limits
  *   z u32 account                level 5: text16 name, i64 time of issue, text32 JWT, empty if deleted
  *   s u32 stream                 u32 account, i64 created, u64 age_from, u64 dedup head, text32 last msg id
@@ -27,6 +28,7 @@
  *   b u32 stream                 level 4: bulk.h
  *   w u32 stream                 level 5: u64 from, u64 to of the messages whose TTLs aren't read yet;
  *                                for each of rewinds.h: u64 last, i64 to
+ *   k u32 stream                 level 6: u64 from, i64 oldest of the scan for delete markers
  *   d u32 stream u64 chunk       dedup.c
  *   i, j u32 stream ...          level 4: dedup_index.c
  *   x u32 stream i64 due u64 seq nothing: a message with a TTL, due on the age clock
@@ -39,7 +41,6 @@
 
 #include "store/messages/store_time.h"
 #include "store/state/common/row_access.h"
-#include "store/state/config/fields.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"
@@ -110,6 +111,14 @@ static void save_limits(struct save *v)
     put(v, row_key_of('m'));
 }
 
+static void save_policies(struct save *v)
+{
+    if (!v->state->policies.changed) return;
+    v->state->policies.changed = false;
+    policies_save(&v->state->policies, begin(v));
+    put(v, row_key_of('y'));
+}
+
 static void save_account(struct save *v, struct account *a)
 {
     struct command_account_limits row = {a->name, a->limits};
@@ -170,6 +179,14 @@ static void save_times(struct save *v, struct stream *s)
     put(v, row_key_stream('w', s->id));
 }
 
+static void save_markers(struct save *v, const struct stream *s)
+{
+    if (s->apply->markers.from == 0) return;
+    writer_u64(begin(v), s->apply->markers.from);
+    writer_i64(&v->w, s->apply->markers.oldest_ns);
+    put(v, row_key_stream('k', s->id));
+}
+
 static void save_stream(struct save *v, struct stream *s)
 {
     struct stream_apply *apply = s->apply;
@@ -179,6 +196,7 @@ static void save_stream(struct save *v, struct stream *s)
     save_expiry(v, 't', s, &apply->schedules);
     save_bulk(v, s);
     save_times(v, s);
+    save_markers(v, s);
     rows_charge_stream(s);
     struct writer *w = begin(v);
     writer_u32(w, s->account_id);
@@ -187,7 +205,7 @@ static void save_stream(struct save *v, struct stream *s)
     writer_u64(w, apply->dedup.head);
     writer_text32(w, writer_all(&apply->last_msg_id));
     size_t at = writer_open32(w);
-    fields_write(&fields_of_stream, &s->config, w);
+    stream_config_encode(&s->config, &(struct json_out){.w = w}, NULL);
     writer_close32(w, at);
     for (size_t i = 0; i < apply->source_count; i++) {
         writer_u32(w, apply->sources[i].origin);
@@ -270,6 +288,7 @@ void rows_save(struct state *s)
     save_level(&v);
     save_globals(&v);
     save_limits(&v);
+    save_policies(&v);
     session_save(s);
     dedup_index_save_all(&s->ids);
     LIST_DRAIN (struct account, account, &s->dirty_accounts, dirty)

@@ -169,6 +169,15 @@ static int load_times(struct state *s, struct text key, struct reader *r)
     return 0;
 }
 
+static int load_markers(struct state *s, struct text key, struct reader *r)
+{
+    struct stream *stream = stream_of(s, key);
+    if (stream == NULL) return E_CORRUPT;
+    stream->apply->markers.from = reader_u64(r);
+    stream->apply->markers.oldest_ns = reader_i64(r);
+    return 0;
+}
+
 static int load_id_index(struct state *s, struct text key, struct reader *r)
 {
     struct stream *stream = stream_of(s, key);
@@ -283,6 +292,7 @@ static int load_pending_page(struct state *s, struct text key, struct reader *r)
 static const struct table tables[] = {
     {'v', "level", 1, load_level, NULL},
     {'m', "storage limits", 1, load_limits, NULL},
+    {'y', "policies", 1, policies_load, NULL},
     {'g', "counters", 1, load_globals, NULL},
     {'a', "account", 5, load_account, NULL},
     {'z', "account's JWT", 5, load_account_jwt, NULL},
@@ -300,6 +310,7 @@ static const struct table tables[] = {
     {'p', "consumer's pending messages", 18, load_pending_page, NULL},
     {'b', "bulk work", 5, load_bulk, NULL},
     {'w', "stream's times", 5, load_times, NULL},
+    {'k', "scan for delete markers", 5, load_markers, NULL},
 };
 
 static bool visit(void *ctx, struct text key, struct text value)
@@ -352,7 +363,7 @@ static bool may_be_due(const struct stream *s)
     return s->config.max_age_ns > 0 || s->config.max_msgs > 0 || s->config.max_bytes > 0 ||
            ttl_next_due(s) != INT64_MAX || apply->sweep_from != 0 ||
            !list_empty(&apply->bulk.removals) || apply->counting || apply->ttls_unread.to != 0 ||
-           apply->dedup.head != apply->dedup.tail;
+           apply->dedup.head != apply->dedup.tail || s->config.delete_marker_age_ns > 0;
 }
 
 int rows_load(struct state *s)
@@ -368,6 +379,10 @@ int rows_load(struct state *s)
     for (size_t at = 0; (stream = map_next(&s->streams, &at)) != NULL;) {
         const struct dedup *ids = &stream->apply->dedup;
         if (dedup_paged(ids) && ids->head == ids->tail) return E_CORRUPT;
+        (void)apply_stream_lay_policies(stream);
+        for (struct consumer *c = NULL; (c = consumer_after(stream, c)) != NULL;) {
+            (void)policies_lay_consumer(stream, &c->config);
+        }
         sources_link(stream);
         rows_charge_stream(stream);
         if (may_be_due(stream)) apply_clock_due(stream, INT64_MIN);

@@ -73,6 +73,7 @@ void state_close(struct state *s)
     for (size_t at = 0; (origin = map_next(&s->origins, &at)) != NULL;)
         free(origin);
     session_free_all(s);
+    policies_free(&s->policies);
     map_free(&s->accounts);
     map_free(&s->streams);
     map_free(&s->consumers);

@@ -64,6 +64,7 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
     if (type == COMMAND_SESSION) entry_put_session(w, &c.session);
     if (type == COMMAND_REPLY) entry_put_reply(w, &c.reply);
     if (type == COMMAND_SERVER_LIMITS) entry_put_server_limits(w, &c.server_limits);
+    if (type == COMMAND_POLICIES) entry_put_fields(w, COMMAND_POLICIES, LEVEL_FIRST, &c.policies);
     command_free(&c);
 }
 

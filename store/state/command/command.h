@@ -37,6 +37,7 @@
     X(ACCOUNT_LIMITS,  LEVEL_FIRST,          account_limits,  needs_nothing,                 storage_limits_apply_account) \
     X(ACCOUNT_JWT,     LEVEL_ACCOUNT_JWT,    account_jwt,     needs_nothing,                 account_jwt_apply) \
     X(SERVER_LIMITS,   LEVEL_STORAGE_LIMITS, server_limits,   needs_nothing,                 storage_limits_apply_server) \
+    X(POLICIES,        LEVEL_POLICIES,       policies,        needs_nothing,                 apply_stream_policies) \
     X(LEVEL,           LEVEL_FIRST,          level,           needs_nothing,                 apply_level) \
     X(SESSION,         LEVEL_SESSIONS,       session,         needs_nothing,                 session_apply) \
     X(REPLY,           LEVEL_REPLY,          reply,           needs_nothing,                 apply_reply) \
@@ -70,6 +71,7 @@ struct command {
         struct command_account_limits account_limits;
         struct command_account_jwt account_jwt;
         struct server_limits server_limits;
+        struct command_policies policies;
         struct command_level level;
         struct command_reply reply;
         struct command_session session;

@@ -4,7 +4,7 @@
  * COMMAND_LEVELED and a u8 level. Some commands continue after the fields of the table:
  *
  *   deliver, ahead, next  list fresh, list again; level 5: u64 expected token, u64 token, list passed
- *   ack                   list; level 3, for ACK_UNSENT: varint cseq
+ *   ack                   list; level 3, for ACK_UNSENT and (level 6) ACK_QUEUED: varint cseq
  *   atomic, run           `count` whole publishes
  *   fire                  `count` schedule items
  *   survey                `count` filters, each a text16
@@ -77,6 +77,7 @@ static const struct format {
                                            F(FLAG, account_jwt.only_newer), LIMITS(account_jwt)),
                                  WIRE_LIST(F(BOOL, account_jwt.restored)), LEVEL_RESTORE_DELETION},
     [COMMAND_SERVER_LIMITS]   = {WIRE_LIST(F(U64, server_limits.memory_bytes), F(U64, server_limits.file_bytes))},
+    [COMMAND_POLICIES]        = {WIRE_LIST(F(U64, policies.node), F(TEXT16, policies.members), F(TEXT32, policies.rules))},
     [COMMAND_LEVEL]           = {WIRE_LIST(F(VARINT, level.level))},
     [COMMAND_SESSION]         = {WIRE_LIST(F(U64, session.id), F(VARINT, session.epoch), F(VARINT, session.known), F(VARINT, session.floor),
                                            F(U64, session.node), F(TEXT16, session.account))},
@@ -218,9 +219,10 @@ void entry_put_deliver(struct writer *w,
 void entry_put_ack(struct writer *w, const struct command_ack *c, const stream_seq *seqs)
 {
     uint8_t level = c->kind == ACK_UNSENT ? LEVEL_UNSENT : LEVEL_FIRST;
+    if (c->kind == ACK_QUEUED) level = LEVEL_POLICIES;
     size_t at = begin(w, COMMAND_ACK, c->kind == ACK_DEAD ? LEVEL_DEAD_LETTERS : level, c);
     put_seqs(w, seqs, c->seq_count);
-    if (c->kind == ACK_UNSENT) writer_varint(w, c->cseq);
+    if (c->kind == ACK_UNSENT || c->kind == ACK_QUEUED) writer_varint(w, c->cseq);
     writer_close32(w, at);
 }
 
@@ -452,8 +454,8 @@ static bool get_rest(struct reader *r, struct command *c, bool more)
         return true;
     case COMMAND_ACK:
         c->ack.seqs = get_seqs(r, &c->ack.seq_count);
-        if (c->ack.kind == ACK_UNSENT) c->ack.cseq = reader_varint(r);
-        return c->ack.kind <= ACK_DEAD;
+        if (c->ack.kind == ACK_UNSENT || c->ack.kind == ACK_QUEUED) c->ack.cseq = reader_varint(r);
+        return c->ack.kind <= ACK_QUEUED;
     case COMMAND_FIRE:
         return get_schedules(r, &c->fire);
     case COMMAND_SURVEY:

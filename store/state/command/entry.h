@@ -51,6 +51,7 @@ enum command_type {
     COMMAND_SESSION, /* An epoch of a front's session starts (entry_session.h). */
     COMMAND_TAGGED,  /* In front of another command's type: the front's requests that it is for. */
     COMMAND_ACCOUNT_JWT, /* Stores or deletes the JWT of an account. */
+    COMMAND_POLICIES, /* The policies in the configuration of one member. */
     COMMAND_TYPES
 };
 
@@ -171,7 +172,8 @@ enum ack_kind {
     ACK_ALL,
     ACK_EXHAUSTED, /* leader: max_deliver reached */
     ACK_UNSENT,    /* nobody was there to get it: as if it hadn't been delivered, due after delay */
-    ACK_DEAD       /* Leader: the given-up messages become dead letters. */
+    ACK_DEAD,      /* Leader: the given-up messages become dead letters. */
+    ACK_QUEUED     /* The wait restarts, unless a NAK or a delivery after `cseq` came meanwhile. */
 };
 struct command_ack {
     uint32_t stream, consumer;
@@ -250,6 +252,12 @@ struct command_account_jwt {
 /* The bytes that all streams together may hold; -1 for no limit. */
 struct server_limits {
     int64_t memory_bytes, file_bytes;
+};
+/* See common/policies.h. */
+struct command_policies {
+    node_id node;
+    struct text members; /* As that node knows them: for each, u64 id and u8 1 if it is a voter. */
+    struct text rules;   /* config/policy.h */
 };
 struct command_reply {
     struct text account, to;

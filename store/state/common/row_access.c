@@ -59,6 +59,7 @@ void rows_drop_stream(struct stream *s)
     rows_charge(s->state, &apply->charged, 0);
     if (apply->bulk.saved) rows_delete(s->state, row_key_stream('b', s->id));
     if (apply->times_saved) rows_delete(s->state, row_key_stream('w', s->id));
+    if (apply->markers.from != 0) rows_delete(s->state, row_key_stream('k', s->id));
     if (apply->dedup.tail != 0) drop_all(s, 'd');
     if (index->count != 0 || index->dropped) {
         drop_all(s, 'i');

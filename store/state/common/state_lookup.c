@@ -102,7 +102,8 @@ struct state_account_counts state_account_counts(struct state *s, struct text ac
     for (size_t i = 0; i < a->stream_count; i++) {
         const struct stream *stream = a->streams[i];
         bool memory = stream->config.storage == STORAGE_MEMORY;
-        uint64_t reserved = stream->config.max_bytes > 0 ? (uint64_t)stream->config.max_bytes : 0;
+        int64_t max_bytes = stream_config_own(&stream->config).max_bytes;
+        uint64_t reserved = max_bytes > 0 ? (uint64_t)max_bytes : 0;
         *(memory ? &counts.memory_bytes : &counts.storage_bytes) +=
             store_stream_bytes(stream->store);
         *(memory ? &counts.reserved_memory : &counts.reserved_storage) += reserved;

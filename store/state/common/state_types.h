@@ -8,6 +8,7 @@
 #include "store/state/command/command.h"
 #include "store/state/common/age_clock.h"
 #include "store/state/common/expiry.h"
+#include "store/state/common/policies.h"
 #include "store/state/consumer/audience.h"
 #include "store/state/paged/dedup.h"
 #include "store/state/paged/ttl.h"
@@ -50,6 +51,7 @@ enum stream_check {
     CHECK_TRANSFORM = 128,
     CHECK_REPUBLISH = 256,
     CHECK_COUNTER = 512,
+    CHECK_MARKERS = 1024,
 };
 
 /* The stream as apply_ready.c expects it after the publishes that it has checked in one round. */
@@ -58,6 +60,12 @@ struct stream_ahead {
     int64_t msgs, bytes;
     stream_seq first;
     unsigned removals;
+};
+
+/* The scan for old delete markers (apply_clock.c). */
+struct marker_scan {
+    stream_seq from;   /* It has passed all earlier messages; 0 before its first piece. */
+    int64_t oldest_ns; /* No message from there on is older than this, on the age clock. */
 };
 
 struct stream_apply {
@@ -69,6 +77,7 @@ struct stream_apply {
     struct ttl ttl;
     struct store_span ttls_unread; /* Messages from before allow_msg_ttl whose TTLs aren't known. */
     struct expiry schedules;       /* by entry time; messages that make others then */
+    struct marker_scan markers;
     stream_seq age_from;       /* all below never expires by age: gone, or with a TTL of never */
     stream_seq sweep_from;     /* what lies from here on is to be looked at again; 0: nothing */
     int64_t due_ns;            /* earliest expiry on the age clock, perhaps too early */
@@ -137,6 +146,7 @@ struct state {
     uint64_t removal; /* The removal that the current command recorded; 0 for none. */
     bool deferred;    /* The current command left removals to the background. */
     struct server_limits limits;
+    struct policies policies;
     uint64_t jwt_bytes;       /* Of all accounts. */
     uint64_t stored_bytes[2]; /* Of file and of memory streams; kept only while a limit is set. */
     struct map accounts;      /* by name */

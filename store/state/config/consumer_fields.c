@@ -5,9 +5,9 @@
 #include "store/base/duration.h"
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
-#include "store/state/config/consumer_metadata.h"
 #include "store/state/config/fields.h"
 #include "store/state/config/js_errors.h"
+#include "store/state/config/setting_keys.h"
 #include "store/state/consumer/consumer.h"
 
 #define SECOND_NS ((int64_t)NS_PER_S)
@@ -296,7 +296,7 @@ int consumer_config_parse(struct text json,
     *out = (struct consumer_config){0};
     int rc = fields_parse(&fields_of_consumer, json, origin, out, &out->decoded, error);
     set_filters(out);
-    consumer_metadata_read(out);
+    setting_keys_read(SETTING_OF_CONSUMER, out);
     return rc;
 }
 
@@ -360,14 +360,22 @@ int consumer_config_admit(const struct consumer_config *c, struct config_error *
 
 uint8_t consumer_config_level(const struct consumer_config *c)
 {
-    uint8_t level = fields_level(&fields_of_consumer, c);
+    uint8_t level = setting_keys_level(SETTING_OF_CONSUMER, c, fields_level(&fields_of_consumer, c));
     bool overlap = level < LEVEL_CONSUMERS && fields_filters_overlap(c->filters, c->filter_count);
     return overlap ? LEVEL_CONSUMERS : level;
 }
 
+struct consumer_config consumer_config_own(const struct consumer_config *c)
+{
+    struct consumer_config own = *c;
+    config_laid_lift(&own.decoded.laid, &own);
+    return own;
+}
+
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key)
 {
-    fields_encode(&fields_of_consumer, c, j, key, NULL);
+    struct consumer_config own = consumer_config_own(c);
+    fields_encode(&fields_of_consumer, &own, j, key, NULL);
 }
 
 void consumer_config_show(const struct consumer_config *c,
@@ -379,15 +387,16 @@ void consumer_config_show(const struct consumer_config *c,
     struct fields_show show = {.version = version, .level = level};
     show.required_level = c->pause_until_ns > 0 || c->priority_policy != 0 ? 1 : 0;
     if (c->ack_policy == ACK_POLICY_FLOW) show.required_level = 4;
-    fields_encode(&fields_of_consumer, c, j, key, &show);
+    struct consumer_config own = consumer_config_own(c);
+    fields_encode(&fields_of_consumer, &own, j, key, &show);
 }
 
 /* A durable may be given with or without its name a second time: it is the same consumer. */
 bool consumer_config_equal(const struct consumer_config *a, const struct consumer_config *b)
 {
-    struct consumer_config other = *b;
+    struct consumer_config first = consumer_config_own(a), other = consumer_config_own(b);
     if (a->durable_name.bytes != 0 && b->durable_name.bytes != 0) other.name = a->name;
-    return fields_equal(&fields_of_consumer, a, &other);
+    return fields_equal(&fields_of_consumer, &first, &other);
 }
 
 void consumer_keep_unnamed(const struct consumer *c, struct consumer_config *to)

@@ -1,15 +1,9 @@
-/* consumer_metadata.h - the settings that a consumer asks for by `gannet.` keys of its metadata,
- * which every client library can send. Thread: any. */
+/* consumer_metadata.h - checks the `gannet.` keys in a client's request for a consumer. */
 #pragma once
 
-#include "store/state/consumer/consumer.h"
+#include "store/state/config/setting_keys.h"
 
-#define METADATA_DEAD_LETTER "gannet.dead_letter"
-#define METADATA_PER_SUBJECT "gannet.max_ack_pending_per_subject"
-
-/* Sets the config's dead_letter and max_per_subject from its metadata. It skips unknown and invalid
- * keys, because earlier releases stored any key. */
-void consumer_metadata_read(struct consumer_config *c);
-/* Checks a client's request. Errors: E_INVAL, with the name of the first key that would be skipped.
- */
-NODISCARD int consumer_metadata_check(const struct consumer_config *c, struct config_error *error);
+static inline int consumer_metadata_check(const struct consumer_config *c, struct config_error *e)
+{
+    return setting_keys_check(SETTING_OF_CONSUMER, c, e);
+}

@@ -67,6 +67,14 @@ void fields_replace_zeros(const struct json_in_table *t, void *config)
     }
 }
 
+void config_laid_lift(struct config_laid *laid, void *config)
+{
+    for (size_t i = 0; i < laid->count; i++) {
+        memcpy((char *)config + laid->at[i], &laid->own[i], sizeof laid->own[i]);
+    }
+    *laid = (struct config_laid){0};
+}
+
 /* ---- encoding ---- */
 
 static bool is_zero(const struct json_in_field *f, const void *config)

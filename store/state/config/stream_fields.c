@@ -7,6 +7,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/config/fields.h"
 #include "store/state/config/js_errors.h"
+#include "store/state/config/setting_keys.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/stream.h"
 
@@ -248,7 +249,9 @@ int stream_config_parse(struct text json,
                         struct config_error *error)
 {
     *out = (struct stream_config){0};
-    return fields_parse(&fields_of_stream, json, origin, out, &out->decoded, error);
+    int rc = fields_parse(&fields_of_stream, json, origin, out, &out->decoded, error);
+    setting_keys_read(SETTING_OF_STREAM, out);
+    return rc;
 }
 
 bool stream_config_given(const struct stream_config *c, const char *member)
@@ -282,9 +285,17 @@ int stream_config_decode(struct text json, struct stream_config *out, struct con
     return rc;
 }
 
+struct stream_config stream_config_own(const struct stream_config *c)
+{
+    struct stream_config own = *c;
+    config_laid_lift(&own.decoded.laid, &own);
+    return own;
+}
+
 void stream_config_encode(const struct stream_config *c, struct json_out *j, const char *key)
 {
-    fields_encode(&fields_of_stream, c, j, key, NULL);
+    struct stream_config own = stream_config_own(c);
+    fields_encode(&fields_of_stream, &own, j, key, NULL);
 }
 
 void stream_config_show(const struct stream_config *c,
@@ -298,12 +309,14 @@ void stream_config_show(const struct stream_config *c,
     if (c->allow_atomic || c->allow_msg_counter || c->allow_msg_schedules || c->persist_mode != 0)
         show.required_level = 2;
     if (c->allow_batched) show.required_level = 4;
-    fields_encode(&fields_of_stream, c, j, key, &show);
+    struct stream_config own = stream_config_own(c);
+    fields_encode(&fields_of_stream, &own, j, key, &show);
 }
 
 bool stream_config_equal(const struct stream_config *a, const struct stream_config *b)
 {
-    return fields_equal(&fields_of_stream, a, b);
+    struct stream_config first = stream_config_own(a), second = stream_config_own(b);
+    return fields_equal(&fields_of_stream, &first, &second);
 }
 
 void stream_config_free(struct stream_config *c)

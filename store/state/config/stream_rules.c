@@ -11,6 +11,7 @@
 #include "store/base/subject_match.h"
 #include "store/state/config/fields.h"
 #include "store/state/config/js_errors.h"
+#include "store/state/config/setting_keys.h"
 #include "store/state/config/transform.h"
 
 #define TRANSFORMS_MAX 5000 /* of one source; each is compared with all others */
@@ -289,7 +290,8 @@ int stream_rules_admit(const struct stream_config *c, struct config_error *error
             return fields_fail(error, JS_STREAM_INVALID_EXTERNAL_DELIVERY_SUBJ, "%.*s",
                                (int)prefix.bytes, prefix.at);
     }
-    if (!any_neighbours(c, consumer_order, share_consumer)) return 0;
+    if (!any_neighbours(c, consumer_order, share_consumer))
+        return setting_keys_check(SETTING_OF_STREAM, c, error);
     return fields_fail_code(error, JS_SOURCE_DURABLE_CONSUMER_DUPLICATE_DETECTED, "");
 }
 
@@ -348,8 +350,8 @@ int stream_rules_check(const struct stream_config *c, struct config_error *error
 uint8_t stream_rules_level(const struct stream_config *c)
 {
     const struct stream_source *all = c->mirror_count != 0 ? c->mirror : c->sources;
-    uint8_t level = fields_level(&fields_of_stream, c);
-    if (republishes_nothing(c)) return LEVEL_NO_REPUBLISH;
+    uint8_t level = setting_keys_level(SETTING_OF_STREAM, c, fields_level(&fields_of_stream, c));
+    if (level < LEVEL_NO_REPUBLISH && republishes_nothing(c)) return LEVEL_NO_REPUBLISH;
     if (level >= LEVEL_SOURCES) return level;
     if (c->subject_count != 0 && c->duplicate_window_ns == 0) return LEVEL_SOURCES;
     if (any_neighbours(c, pointed_order, stream_rules_same)) return LEVEL_SOURCES;

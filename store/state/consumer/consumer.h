@@ -52,8 +52,9 @@ struct consumer_config {
     size_t filter_subject_count;
     bool flow_control, headers_only, mem_storage, direct;
     struct text metadata; /* JSON as given, "" when absent */
-    struct text dead_letter;  /* From the metadata (consumer_metadata.h); empty for none. */
+    struct text dead_letter;  /* From the metadata (setting_keys.h); empty for none. */
     uint32_t max_per_subject; /* The same; 0 for no limit. */
+    bool extend_ack_wait;     /* The same; see broker/js/consumer/member_queue.h. */
     int priority_policy;
     struct text *priority_groups;
     size_t priority_group_count;
@@ -153,6 +154,7 @@ NODISCARD int consumer_config_admit(const struct consumer_config *c, struct conf
 bool consumer_group_valid(struct text group);
 /* Returns the feature level that every node must speak to accept this config. */
 uint8_t consumer_config_level(const struct consumer_config *c);
+struct consumer_config consumer_config_own(const struct consumer_config *c);
 void consumer_config_encode(const struct consumer_config *c, struct json_out *j, const char *key);
 void consumer_config_show(const struct consumer_config *c,
                           struct json_out *j,

@@ -3,7 +3,6 @@
 #include "store/base/err.h"
 #include "store/state/common/row_access.h"
 #include "store/state/common/state_time.h"
-#include "store/state/config/fields.h"
 
 /* clang-format off */
 static const struct wire_field *const number_fields = WIRE_LIST(
@@ -113,7 +112,7 @@ void rows_config_changed(struct consumer *c)
 {
     struct writer w = {0};
     slice_release(&c->config_json);
-    fields_write(&fields_of_consumer, &c->config, &w);
+    consumer_config_encode(&c->config, &(struct json_out){.w = &w}, NULL);
     c->config_json = slice_copy(w.base, w.bytes);
     writer_free(&w);
 }
@@ -126,7 +125,8 @@ void rows_put_consumer(struct writer *w, const struct consumer *c, bool paged_to
     save_pending(w, &c->pending, paged_too);
     size_t at = writer_open32(w);
     writer_put(w, c->config_json.at, c->config_json.bytes);
-    if (c->config_json.at == NULL) fields_write(&fields_of_consumer, &c->config, w);
+    if (c->config_json.at == NULL)
+        consumer_config_encode(&c->config, &(struct json_out){.w = w}, NULL);
     writer_close32(w, at);
     writer_u16(w, c->refiltered);
 }

@@ -47,6 +47,16 @@ static uint64_t ack_delay(struct consumer *c, const struct command_ack *command,
     return 1;
 }
 
+/* Restarts the wait of a message that is queued at its member (js/consumer/member_queue.h). */
+static uint64_t ack_queued(struct consumer *c, const struct command_ack *command, stream_seq seq)
+{
+    struct consumer_pending p;
+    if (!pending_find(&c->pending, seq, &p) || p.cseq > command->cseq || p.delay_ns >= 0) return 0;
+    p.time_ns = c->stream->state->now_ns;
+    pending_put(&c->pending, p);
+    return 1;
+}
+
 static bool pending_upto(const struct consumer *c, stream_seq seq)
 {
     return c->pending.count != 0 && pending_first(&c->pending, NULL) <= seq;
@@ -122,9 +132,9 @@ static uint64_t ack_exhausted(struct consumer *c, const struct command_ack *comm
 
 /* What each kind does to one sequence; returns how many it settled or changed. */
 static uint64_t (*const ack_kinds[])(struct consumer *, const struct command_ack *, stream_seq) = {
-    [ACK_ACK] = ack_one,        [ACK_NAK] = ack_delay, [ACK_TERM] = ack_term,
-    [ACK_PROGRESS] = ack_delay, [ACK_ALL] = ack_upto,  [ACK_EXHAUSTED] = ack_exhausted,
-    [ACK_UNSENT] = ack_delay,
+    [ACK_ACK] = ack_one,        [ACK_NAK] = ack_delay,     [ACK_TERM] = ack_term,
+    [ACK_PROGRESS] = ack_delay, [ACK_ALL] = ack_upto,      [ACK_EXHAUSTED] = ack_exhausted,
+    [ACK_UNSENT] = ack_delay,   [ACK_QUEUED] = ack_queued,
 };
 
 /* For releasing the messages that an ack names. */
@@ -196,7 +206,8 @@ void apply_ack(struct apply *a, struct command_ack *command)
         if (all && !bulk_allowed(c->stream) && pending_upto(c, seq)) a->result.rest.from = seq;
         if (count == 0) continue;
         a->result.count += count;
-        if (kind != ACK_NAK && kind != ACK_UNSENT) c->ack_floor.last_ns = s->now_ns;
+        if (kind != ACK_NAK && kind != ACK_UNSENT && kind != ACK_QUEUED)
+            c->ack_floor.last_ns = s->now_ns;
         WATCH(s, acked, c, kind, seq);
     }
     if (moves_dead_letters(c, kind)) a->result.count += dead_letters_move(c, seqs);

@@ -18,6 +18,7 @@
 
 #define EXPIRE_MAX 10000 /* whatever the command says */
 #define SCAN_MAX 4096
+#define MARKERS_LATE 8 /* This number decides outcomes: changing it needs a new feature level. */
 
 /* ---- deadlines ---- */
 
@@ -39,6 +40,19 @@ static bool oldest(struct stream *s, struct store_msg *m)
     return message_from(s, s->apply->age_from, m);
 }
 
+/* The scan for old delete markers starts an eighth of their age late, so that one command covers
+ * many messages. */
+static int64_t old_markers_due(const struct stream *s)
+{
+    const struct marker_scan *scan = &s->apply->markers;
+    int64_t age_ns = s->config.delete_marker_age_ns;
+    if (age_ns == 0 || s->config.sealed || s->apply->restoring) return INT64_MAX;
+    struct store_counts counts = stream_counts(s);
+    if (counts.msgs == 0 || scan->from > counts.last || state_level(s->state) < LEVEL_POLICIES)
+        return INT64_MAX;
+    return apply_clock_after(scan->oldest_ns, age_ns + age_ns / MARKERS_LATE);
+}
+
 void apply_clock_refresh(struct stream *s)
 {
     int64_t due = INT64_MAX;
@@ -48,6 +62,7 @@ void apply_clock_refresh(struct stream *s)
         return;
     }
     due = ttl_next_due(s);
+    if (old_markers_due(s) < due) due = old_markers_due(s);
     if (s->config.max_age_ns > 0) {
         struct store_counts counts = stream_counts(s);
         int64_t time_ns = INT64_MAX;
@@ -136,6 +151,68 @@ static void expire_one(struct stream *s, const struct store_msg *m)
     apply_remove(s, m->seq, &subject);
     if (last) store_marker(s, subject);
     slice_release(&copy);
+}
+
+/* ---- gannet.delete_marker_age ---- */
+
+static bool deletes_key(struct text header)
+{
+    if (header.bytes == 0) return false;
+    struct text operation = header_find(header, "KV-Operation");
+    return text_equal(operation, TEXT("DEL")) || text_equal(operation, TEXT("PURGE"));
+}
+
+/* Removes the key's older revisions before its marker, so that no old value comes back. A key that
+ * was written again keeps its history. Returns false if the allowance ran out. */
+static bool remove_deleted_key(struct stream *s, const struct store_msg *marker)
+{
+    struct slice copy = slice_copy(marker->subject.at, marker->subject.bytes);
+    struct text subject = {.at = (const char *)copy.at, .bytes = copy.bytes};
+    struct store_subject row;
+    bool last = apply_read(store_subject_get(s->store, subject, &row)) && row.last == marker->seq;
+    bool done = !last || bulk_remove_subject(s, subject, marker->seq + 1);
+    slice_release(&copy);
+    return done;
+}
+
+/* Does a piece of a scan that passes each message once, when it has the age. Returns false if none
+ * was due. */
+static bool remove_old_markers(struct stream *s)
+{
+    struct marker_scan *scan = &s->apply->markers;
+    struct store_msg m;
+    if (old_markers_due(s) > apply_clock_age(s->state)) return false;
+    int64_t old_ns = apply_clock_ago(s->state, s->config.delete_marker_age_ns);
+    if (scan->from == 0) scan->from = 1;
+    apply_dirty_stream(s);
+    while (bulk_allowed(s)) {
+        if (!message_from(s, scan->from, &m)) {
+            *scan = (struct marker_scan){stream_counts(s).last + 1, apply_clock_age(s->state)};
+            break;
+        }
+        int64_t stored_ns = apply_clock_stored_at(s, &m);
+        if (stored_ns > old_ns) {
+            *scan = (struct marker_scan){m.seq, age_clock_of(&s->state->age, stored_ns)};
+            break;
+        }
+        bulk_charge(s, 1, store_msg_bytes(&m));
+        if (deletes_key(m.header) && !remove_deleted_key(s, &m)) break;
+        scan->from = m.seq + 1;
+    }
+    return true;
+}
+
+static void need_old_markers(struct needs *n, struct stream *s)
+{
+    if (old_markers_due(s) > apply_clock_age(s->state)) return;
+    int64_t young_ns = apply_clock_ago(s->state, s->config.delete_marker_age_ns) + 1;
+    struct store_span span = {.from = s->apply->markers.from};
+    if (needs_begin(n)) needs_end(n, store_prepare_time(s->store, young_ns, n->position));
+    if (n->waiting || store_seq_at(s->store, young_ns, &span.to) != 0) return;
+    span.to++; /* The scan reads the first young message too. */
+    struct store_visit visit = {span, .need = STORE_NEED_PAYLOADS, .bytes_max = bulk_bytes_left(s)};
+    needs_visit(n, s, visit);
+    needs_removal(n, s, span);
 }
 
 /* ---- expire ---- */
@@ -312,6 +389,7 @@ void apply_clock_needs(struct needs *n, const struct command_expire *c)
     struct store_visit ttls = {s->apply->ttls_unread, .need = STORE_NEED_PAYLOADS,
                                .bytes_max = bulk_bytes_left(s)};
     if (s->apply->ttls_unread.to != 0) needs_visit(n, s, ttls);
+    need_old_markers(n, s);
     n->state->allowance = allowance;
 }
 
@@ -331,6 +409,7 @@ void apply_clock_expire(struct apply *a, struct command_expire *c)
     if (count < max && forget_ids(s)) count++;
     if (count < max && count_on(s)) count++;
     if (count < max && read_ttls(s)) count++;
+    if (count < max && remove_old_markers(s)) count++;
     a->result.count = count;
     /* Replicas may differ in this, which only the proposer uses. */
     a->result.rest.from = ttl_next_due(s) <= apply_clock_age(a->state);

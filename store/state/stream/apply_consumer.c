@@ -12,7 +12,7 @@
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
 #include "store/state/common/apply_result.h"
-#include "store/state/config/consumer_metadata.h"
+#include "store/state/config/setting_keys.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"
@@ -90,6 +90,7 @@ static void create(struct apply *a, struct stream *s, struct consumer_config *co
 {
     struct state *state = a->state;
     if (check_unique(a, s, config, NULL) != 0 || check_room(a, s, config) != 0) return;
+    (void)policies_lay_consumer(s, config);
     struct consumer *c = consumer_new(s, config, state->now_ns);
     c->id = state->next_consumer++;
     state_link_consumer(state, c);
@@ -125,6 +126,7 @@ static void update(struct apply *a,
     int64_t max_deliver = c->config.max_deliver;
     consumer_keep_unnamed(c, to);
     if (check_update(a, c, command, to) != 0) return;
+    (void)policies_lay_consumer(c->stream, to);
     bool moves = !text_equal(c->config.deliver_subject, to->deliver_subject);
     bool same_limit = c->config.max_per_subject == to->max_per_subject;
     apply_read(consumer_configure(c, to));
@@ -194,6 +196,20 @@ void apply_consumer_create(struct apply *a, struct command_consumer *c)
     }
     if (check_loop(a, s, &config) == 0) create_or_update(a, s, c, &config);
     consumer_config_free(&config);
+}
+
+void apply_consumer_lay_policies(struct stream *s)
+{
+    if (state_level(s->state) < LEVEL_POLICIES) return;
+    for (struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
+        int64_t max_deliver = c->config.max_deliver;
+        uint32_t per_subject = c->config.max_per_subject;
+        if (!policies_lay_consumer(s, &c->config)) continue;
+        if (c->config.max_per_subject != per_subject) held_outdate(c);
+        if (c->config.max_deliver != max_deliver && c->given_up.count != 0) c->revive_from = 1;
+        apply_dirty_consumer(c);
+        WATCH(s->state, consumer_updated, c);
+    }
 }
 
 /* ---- delete, pause ---- */

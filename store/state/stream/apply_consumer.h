@@ -11,3 +11,5 @@ int apply_consumer_unique(struct apply *a,
                           const struct stream *s,
                           const struct consumer_config *config,
                           const struct consumer *self);
+/* Lays the policies over the stream's consumers, after they or the stream's config have changed. */
+void apply_consumer_lay_policies(struct stream *s);

@@ -341,6 +341,8 @@ apply_publish_store(struct stream *s, struct store_msg *m, struct slice owner, i
     tell_consumers(s, m);
     if (apply->checks & CHECK_ACCOUNT) apply_counted(s, 0, store_msg_bytes(m));
     if (apply->checks & CHECK_AGE) apply_clock_due(s, apply_clock_after(age, s->config.max_age_ns));
+    if (apply->checks & CHECK_MARKERS)
+        apply_clock_due(s, apply_clock_after(age, s->config.delete_marker_age_ns));
     if (ttl_ns > 0) {
         struct expiry_entry entry = {.due_ns = apply_clock_after(age, ttl_ns), .seq = m->seq};
         ttl_add(s, entry);

@@ -8,6 +8,7 @@
 #include "store/state/common/apply_result.h"
 #include "store/state/common/row_access.h"
 #include "store/state/common/state_lookup.h"
+#include "store/state/common/state_time.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/apply_clock.h"
 #include "store/state/stream/apply_consumer.h"
@@ -119,7 +120,7 @@ check_origins(struct apply *a, const struct account *account, const struct strea
     for (size_t i = 0; i < c->mirror_count + c->source_count; i++) {
         const struct stream *origin = origin_of(a, account_name(account), &all[i]);
         if (origin == NULL || c->max_msg_size <= 0) continue;
-        if (c->max_msg_size >= origin->config.max_msg_size) continue;
+        if (c->max_msg_size >= stream_config_own(&origin->config).max_msg_size) continue;
         return apply_refuse(a, c->mirror_count != 0 ? JS_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG
                                                     : JS_SOURCE_MAX_MESSAGE_SIZE_TOO_BIG);
     }
@@ -189,13 +190,15 @@ void apply_stream_create(struct apply *a, struct command_stream *c)
     } else if (s != NULL) {
         a->stream = s->id;
         /* The same request must still match a stream that it created at an earlier level. */
-        if (s->config.duplicate_window_ns != 0) stream_config_default_window(&config);
+        if (stream_config_own(&s->config).duplicate_window_ns != 0)
+            stream_config_default_window(&config);
         if (stream_config_equal(&s->config, &config))
             a->result.stream = s;
         else
             apply_refuse(a, JS_STREAM_NAME_EXISTS);
     } else if (apply_stream_open(a, &config) == 0 &&
                apply_stream_check(a, c->account, &config) == 0) {
+        (void)policies_lay_stream(a->state, c->account, &config);
         s = apply_stream_make(a->state, c->account, &config);
         sources_attach_readers(s);
         a->stream = s->id;
@@ -211,10 +214,11 @@ void apply_stream_create(struct apply *a, struct command_stream *c)
 static int check_consumers(struct apply *a, const struct stream *s, const struct stream_config *to)
 {
     for (struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
+        struct consumer_config own = consumer_config_own(&c->config);
         bool waits = to->limit_inactive_threshold_ns > 0 &&
-                     c->config.inactive_threshold_ns > to->limit_inactive_threshold_ns;
+                     own.inactive_threshold_ns > to->limit_inactive_threshold_ns;
         bool holds =
-            to->limit_max_ack_pending > 0 && c->config.max_ack_pending > to->limit_max_ack_pending;
+            to->limit_max_ack_pending > 0 && own.max_ack_pending > to->limit_max_ack_pending;
         if (waits || holds)
             return apply_fail(a, JS_STREAM_INVALID_CONFIG,
                               "change to limits violates consumers: %.*s", (int)c->name.bytes,
@@ -223,15 +227,22 @@ static int check_consumers(struct apply *a, const struct stream *s, const struct
     return 0;
 }
 
+static bool lowered_per_subject(const struct stream *s, int64_t was)
+{
+    int64_t now = s->config.max_msgs_per_subject;
+    return now > 0 && (was <= 0 || now < was);
+}
+
 void apply_stream_change(struct stream *s, struct stream_config *config)
 {
     int64_t per_subject = s->config.max_msgs_per_subject;
     bool was_limits = s->config.retention == RETENTION_LIMITS;
+    (void)policies_lay_stream(s->state, s->account, config);
     stream_configure(s, config);
+    apply_consumer_lay_policies(s);
     sources_attach_own(s);
     apply_dirty_stream(s);
-    bool less = s->config.max_msgs_per_subject > 0 &&
-                (per_subject <= 0 || s->config.max_msgs_per_subject < per_subject);
+    bool less = lowered_per_subject(s, per_subject);
     store_stream_history(s->store, apply_stream_history(&s->config));
     apply_publish_enforce(s, ENFORCE_MAX);
     if (less || (was_limits && !list_empty(&s->consumer_list))) bulk_sweep_begin(s, 1);
@@ -247,8 +258,8 @@ static int check_update(struct apply *a, struct stream *s, struct stream_config 
     const struct account *account = s->apply->account;
     int rc = apply_stream_overlap(a, account, to);
     if (rc == 0) rc = check_origins(a, account, to);
-    if (rc == 0 && to->max_bytes != s->config.max_bytes)
-        rc = storage_limits_reserve(a, account, &s->config, to);
+    struct stream_config was = stream_config_own(&s->config);
+    if (rc == 0 && to->max_bytes != was.max_bytes) rc = storage_limits_reserve(a, account, &was, to);
     return rc == 0 ? check_consumers(a, s, to) : rc;
 }
 
@@ -263,6 +274,7 @@ void apply_stream_update_needs(struct needs *n, const struct command_stream *c)
     if (needs_ahead(n) || stream_config_read(c->config, &to) != 0) return;
     struct stream *s = state_stream(n->state, c->account, to.name);
     if (s != NULL) {
+        (void)policies_lay_stream(n->state, c->account, &to);
         struct store_counts counts = stream_counts(s);
         if (lowered(to.max_msgs, counts.msgs) || lowered(to.max_bytes, counts.bytes) ||
             to.max_msgs_per_subject != s->config.max_msgs_per_subject ||
@@ -300,6 +312,35 @@ void apply_stream_update(struct apply *a, struct command_stream *c)
         WATCH(a->state, stream_updated, s);
     }
     stream_config_free(&config);
+}
+
+/* ---- policies ---- */
+
+bool apply_stream_lay_policies(struct stream *s)
+{
+    if (s->apply->restoring || !policies_lay_stream(s->state, s->account, &s->config)) return false;
+    stream_derive_checks(s);
+    store_stream_history(s->store, apply_stream_history(&s->config));
+    return true;
+}
+
+/* It removes no message: each stream does that as bulk work. So the order of the streams decides no
+ * outcome. */
+void apply_stream_policies(struct apply *a, struct command_policies *c)
+{
+    struct stream *s = NULL;
+    if (!policies_vote(a->state, c)) return;
+    for (size_t at = 0; (s = map_next(&a->state->streams, &at)) != NULL;) {
+        int64_t per_subject = s->config.max_msgs_per_subject;
+        if (apply_stream_lay_policies(s)) {
+            if (lowered_per_subject(s, per_subject)) bulk_sweep_request(s, 1);
+            apply_clock_due(s, apply_clock_age(a->state));
+            WATCH(a->state, stream_updated, s);
+        }
+        apply_consumer_lay_policies(s);
+    }
+    a->result.seq = a->state->policies.set.digest;
+    a->result.count = 1;
 }
 
 /* ---- delete ---- */

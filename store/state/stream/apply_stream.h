@@ -20,3 +20,5 @@ apply_stream_make(struct state *state, struct text account, struct stream_config
 void apply_stream_drop(struct state *state, struct stream *s);
 /* Takes the config, and removes what it doesn't allow. */
 void apply_stream_change(struct stream *s, struct stream_config *config);
+/* Lays the policies over the stream's config, and removes nothing. Returns true if it changed. */
+bool apply_stream_lay_policies(struct stream *s);

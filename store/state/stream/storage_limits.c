@@ -53,10 +53,11 @@ reserved_by(const struct account *account, int storage, const struct stream_conf
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < account->stream_count; i++) {
-        const struct stream_config *other = &account->streams[i]->config;
-        if (other->storage != storage || other->max_bytes <= 0) continue;
-        if (except == NULL || !text_equal(other->name, except->name))
-            bytes = add_capped(bytes, (uint64_t)other->max_bytes);
+        /* A policy reserves nothing, so that it can't make a client's request fail. */
+        const struct stream_config other = stream_config_own(&account->streams[i]->config);
+        if (other.storage != storage || other.max_bytes <= 0) continue;
+        if (except == NULL || !text_equal(other.name, except->name))
+            bytes = add_capped(bytes, (uint64_t)other.max_bytes);
     }
     return bytes;
 }

@@ -76,6 +76,11 @@ void stream_configure(struct stream *s, struct stream_config *config)
     sources_configure(s);
     stream_config_free(&was);
     compile(s);
+    stream_derive_checks(s);
+}
+
+void stream_derive_checks(struct stream *s)
+{
     const struct stream_config *c = &s->config;
     bool counts = c->max_msgs > 0 || c->max_bytes > 0, subjects = c->max_msgs_per_subject > 0;
     uint32_t checks = 0;
@@ -86,6 +91,7 @@ void stream_configure(struct stream *s, struct stream_config *config)
     if (subjects || counts) checks |= CHECK_LIMITS;
     if (c->retention == RETENTION_INTEREST) checks |= CHECK_INTEREST;
     if (c->max_age_ns > 0) checks |= CHECK_AGE;
+    if (c->delete_marker_age_ns > 0) checks |= CHECK_MARKERS;
     if (s->apply->account->counted) checks |= CHECK_ACCOUNT;
     if (s->apply->transform != NULL) checks |= CHECK_TRANSFORM;
     if (s->apply->republish != NULL) checks |= CHECK_REPUBLISH;

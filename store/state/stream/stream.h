@@ -39,8 +39,19 @@ struct stream_source {
     struct text consumer; /* JSON: name and deliver_subject of a consumer that keeps the place */
 };
 
-/* The part of a stream or consumer config that the decoder keeps. */
+/* The client's values of the members that policies have replaced (config/policy.h). */
+struct config_laid {
+    uint64_t digest; /* Of the policy_choice. */
+    int64_t own[8];
+    uint16_t at[8]; /* Their offsets in the config. */
+    uint8_t count;
+};
+/* Puts the client's values back into the config that contains `laid`. */
+void config_laid_lift(struct config_laid *laid, void *config);
+
+/* The part of a stream or consumer config that is not in its JSON. */
 struct config_decoded {
+    struct config_laid laid;
     struct arena arena; /* Owns the texts and lists. */
     uint64_t given;     /* The members that the JSON had (json_in_result). */
 };
@@ -72,6 +83,7 @@ struct stream_config {
     struct stream_republish *republish;
     struct stream_source *mirror, *sources;
     size_t transform_count, republish_count, mirror_count, source_count;
+    int64_t delete_marker_age_ns; /* From the metadata (setting_keys.h); 0 to keep markers. */
     struct text pedantic; /* JSON. A request has it beside the settings; it is not stored. */
     struct config_decoded decoded;
 };
@@ -139,6 +151,8 @@ struct stream *stream_new(struct state *state,
 void stream_free(struct stream *s);
 /* Takes the config; works out what a publish must check. */
 void stream_configure(struct stream *s, struct stream_config *config);
+/* Works that out again, after policies have changed the config's limits. */
+void stream_derive_checks(struct stream *s);
 
 /* ---- config (stream_fields.c) ---- */
 struct config_error {
@@ -162,6 +176,9 @@ stream_config_decode(struct text json, struct stream_config *out, struct config_
 /* What stream_config_encode wrote, as it is: no defaults, no rules, which may have changed since.
  */
 NODISCARD int stream_config_read(struct text json, struct stream_config *out);
+/* Returns the config without the policies, as its client gave it. The copy borrows all texts. The
+ * functions that encode, show and compare configs use it. */
+struct stream_config stream_config_own(const struct stream_config *c);
 /* JSON in JetStream's member order; what is absent there is absent here. */
 void stream_config_encode(const struct stream_config *c, struct json_out *j, const char *key);
 /* The same as servers since 2.11 show it: with `_nats.*` keys in the metadata. */
