@@ -88,6 +88,7 @@ void conn_flush(struct conn *c)
         c->reason = c->reason == CLOSE_NONE ? CLOSE_WRITE_ERROR : c->reason;
         return; /* the socket closes itself */
     }
+    if (c->out.bytes != before) buffers_released(c->listener);
     if (c->out.bytes == 0) {
         c->blocked = false;
         if (c->state != CONN_ENDING) {
@@ -122,6 +123,7 @@ static void conn_flush_later(struct conn *c)
 /* Bytes were added: they go out at the end of the turn. */
 void conn_dirty(struct conn *c)
 {
+    if (c->state != CONN_CLOSED) buffers_join(c);
     if (c->blocked) return;
     if (c->out.bytes >= CONN_EAGER_BYTES) {
         conn_flush(c);
@@ -220,6 +222,7 @@ static void conn_close(struct conn *c)
     wheel_stop(&c->expiry);
     list_remove(&c->in_flush);
     conn_drop_input(c);
+    buffers_leave(c);
     if (c->sock == NULL) return;
     if (c->websocket) sock_ws_status(c->sock, reasons[c->reason].ws_status);
     c->sock->ops->close(c->sock);
@@ -347,7 +350,8 @@ void conn_free(struct conn *c)
     list_remove(&c->in_shedding);
     if (c->kind != NULL) c->kind->freed(c);
     l->link_count -= c->kind != NULL;
-    outq_free(&c->out);
+    buffers_leave(c);
+    list_remove(&c->ahead.closed.node);
     slice_release(&c->rest);
     map_free(&c->by_sid);
     sender_close(c->sender);
@@ -367,6 +371,7 @@ void conn_closed(struct sock *s, int rc, bool reset)
 {
     (void)reset;
     struct conn *c = s->owner;
+    if (conn_ahead_outlives(c, rc)) return;
     if (c->reason == CLOSE_NONE && rc == E_MALFORMED && !c->websocket) {
         c->reason = CLOSE_PROTOCOL;
         conn_complain(c, "Error reading PROXY protocol header: it is malformed");
@@ -422,7 +427,7 @@ static void conn_ping(struct conn *c)
     struct mono now = env_mono(c->listener->o.env);
     /* A slowed client's PONG would not be read. And if it has closed after its last publish, a PING
      * would reset the connection before all its messages are read. Nor would a hub read a PING. */
-    if ((c->paused & CONN_PAUSE_RATE) != 0 || shares_is_slowed(c)) {
+    if ((c->paused & (CONN_PAUSE_RATE | CONN_PAUSE_MEMORY)) != 0 || shares_is_slowed(c)) {
         conn_timer_start(c, conn_ping_interval_ns(c));
         return;
     }

@@ -6,6 +6,7 @@
  *   any -> ENDING (the last words are on their way) -> CLOSED (the socket is closing) */
 #pragma once
 
+#include "broker/client/conn_ahead.h"
 #include "broker/client/listener.h"
 #include "broker/client/outq.h"
 #include "broker/client/parser.h"
@@ -25,6 +26,7 @@ enum conn_pause {
     CONN_PAUSE_SENDER = 8,    /* See sender_pause. */
     CONN_PAUSE_LOGIN = 16,    /* Its password is being hashed, or its refusal is delayed. */
     CONN_PAUSE_RATE = 32,     /* It is over a rate limit, or waits for a slowed leaf link. */
+    CONN_PAUSE_MEMORY = 64,   /* It waits for the memory for a large message; see buffers.h. */
 };
 
 struct conn_sub {
@@ -64,6 +66,8 @@ struct conn {
     /* in */
     struct slice rest; /* incomplete bytes; its chunk's end is the capacity */
     size_t need;       /* bytes that make it worth parsing again */
+    struct conn_ahead ahead;
+    struct conn_buffers buffers;
     struct parser_limits limits;
     unsigned paused; /* A mask of enum conn_pause. */
     struct text parsed; /* from the operation that is being done on; NULL: none is */
@@ -171,6 +175,8 @@ void conn_shed_step(struct scheduler_task *task, struct list_node *item);
 /* ---- conn_in.c ---- */
 void conn_take(struct conn *c, struct sock *s);   /* from now on its bytes come from there */
 void conn_keep(struct conn *c, struct text left); /* for the next read to begin with */
+/* Allocates the memory for the large message that is arriving, and continues reading. */
+void conn_continue_large(struct conn *c);
 /* Removes one reason for a pause, and continues reading if it was the last. */
 void conn_resume(struct conn *c, enum conn_pause reason);
 /* Ends all pauses of a connection that ends. Its further input is dropped. */

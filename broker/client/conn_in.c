@@ -8,6 +8,7 @@
 #define CONN_DIRECT_BYTES                                                                          \
     KIB(32) /* incomplete operations above it are read into memory of their own */
 #define CONN_ROOM_BYTES_MIN KIB(64)   /* for one read */
+#define CONN_AHEAD_BYTES KIB(16)      /* Of input that was read ahead, parsed at a time. */
 #define CONN_STALL_NS (4 * NS_PER_MS) /* a publisher that fills somebody's queue waits so long */
 
 /* A connection may do this much work before it yields: 16 small operations, or one large one. */
@@ -27,16 +28,9 @@ static bool conn_awaits_close(const struct conn *c)
            c->rest.bytes <= TEXT("PING\r\n").bytes;
 }
 
-static void *on_room(struct sock *s, size_t *bytes)
+/* Returns where the next bytes go that are to be parsed. */
+static void *parse_room(struct conn *c, size_t *bytes)
 {
-    struct conn *c = s->owner;
-    if (c->state >= CONN_ENDING) {
-        return listener_read_room(c->listener, CONN_ROOM_BYTES_MIN, bytes);
-    }
-    if (!conn_reads(c) && !conn_awaits_close(c)) {
-        *bytes = 0;
-        return NULL;
-    }
     if (c->need > CONN_DIRECT_BYTES && c->rest.bytes != 0) {
         uint8_t *end = c->rest.at + c->rest.bytes;
         *bytes = (size_t)(c->rest.chunk->data + c->rest.chunk->bytes - end);
@@ -46,8 +40,22 @@ static void *on_room(struct sock *s, size_t *bytes)
     uint8_t *room =
         listener_read_room(c->listener, c->rest.bytes + CONN_ROOM_BYTES_MIN, &room_bytes);
     if (c->rest.bytes != 0) memcpy(room, c->rest.at, c->rest.bytes);
-    *bytes = room_bytes - c->rest.bytes;
+    size_t most = buffers_read_bytes(c);
+    *bytes = room_bytes - c->rest.bytes < most ? room_bytes - c->rest.bytes : most;
     return room + c->rest.bytes;
+}
+
+static void *on_room(struct sock *s, size_t *bytes)
+{
+    struct conn *c = s->owner;
+    if (c->state >= CONN_ENDING) {
+        return listener_read_room(c->listener, CONN_ROOM_BYTES_MIN, bytes);
+    }
+    c->ahead.reading = conn_ahead_wanted(c);
+    if (c->ahead.reading) return conn_ahead_room(c, bytes);
+    if (conn_reads(c) || conn_awaits_close(c)) return parse_room(c, bytes);
+    *bytes = 0;
+    return NULL;
 }
 
 static const struct {
@@ -137,23 +145,38 @@ static size_t conn_parse(struct conn *c, struct text in, struct slice owner)
     }
     scheduler_count(c->listener->o.env, work);
     c->parsed = (struct text){0};
+    if (c->state < CONN_ENDING) buffers_enforce(c);
     if (c->stalled) conn_stall(c);
     return c->state >= CONN_ENDING ? in.bytes : done;
 }
 
-/* Keeps what is left, with room for the rest of a large message. */
-void conn_keep(struct conn *c, struct text left)
+static void keep_in(struct conn *c, struct text left, size_t bytes)
 {
     struct slice old = c->rest;
     c->rest = (struct slice){0};
     if (left.bytes != 0) {
-        size_t bytes = left.bytes;
-        if (c->need > CONN_DIRECT_BYTES && c->need + 2 > bytes) bytes = c->need + 2;
         c->rest = slice_alloc(bytes);
         c->rest.bytes = left.bytes;
         memcpy(c->rest.at, left.at, left.bytes);
     }
     slice_release(&old);
+    buffers_count_input(c, bytes > left.bytes);
+}
+
+/* Keeps what is left, with room for the rest of a large message. */
+void conn_keep(struct conn *c, struct text left)
+{
+    bool large = left.bytes != 0 && c->need > CONN_DIRECT_BYTES && c->need + 2 > left.bytes &&
+                 buffers_admit_large(c, c->need);
+    keep_in(c, left, large ? c->need + 2 : left.bytes);
+}
+
+void conn_continue_large(struct conn *c)
+{
+    CHECK(c->need + 2 > c->rest.bytes);
+    keep_in(c, (struct text){(const char *)c->rest.at, c->rest.bytes}, c->need + 2);
+    c->last = env_mono(c->listener->o.env);
+    conn_resume(c, CONN_PAUSE_MEMORY);
 }
 
 /* Parses what lies in `rest`, and keeps what remains of it where it is, if it has room there. */
@@ -173,11 +196,10 @@ static void conn_parse_rest(struct conn *c)
     slice_release(&whole);
 }
 
-static void on_data(struct sock *s, size_t bytes)
+/* Parses bytes that were put at parse_room. */
+static void parse_more(struct conn *c, size_t bytes)
 {
-    struct conn *c = s->owner;
     struct listener *l = c->listener;
-    if (c->state >= CONN_ENDING) return;
     c->last = env_mono(c->listener->o.env);
     if (c->need > CONN_DIRECT_BYTES && c->rest.bytes != 0) {
         c->rest.bytes += bytes;
@@ -194,12 +216,34 @@ static void on_data(struct sock *s, size_t bytes)
     l->read_used = l->read.chunk->refs == 1 ? 0 : l->read_used + in.bytes;
 }
 
+static void on_data(struct sock *s, size_t bytes)
+{
+    struct conn *c = s->owner;
+    if (c->state >= CONN_ENDING) return;
+    (c->ahead.reading ? conn_ahead_add : parse_more)(c, bytes);
+}
+
+/* Small pieces, because each pause copies what is left of one. */
+static void parse_ahead(struct conn *c)
+{
+    while (c->ahead.queue.bytes != 0 && conn_reads(c)) {
+        size_t bytes = 0;
+        void *to = parse_room(c, &bytes);
+        CHECK(bytes != 0);
+        if (bytes > CONN_AHEAD_BYTES) bytes = CONN_AHEAD_BYTES;
+        parse_more(c, outq_take(&c->ahead.queue, to, bytes));
+    }
+    if (conn_reads(c)) conn_ahead_finish(c);
+}
+
 void conn_resume(struct conn *c, enum conn_pause reason)
 {
     c->paused &= ~(unsigned)reason;
     if (c->parsed.at != NULL || !conn_reads(c)) return;
     if (c->rest.bytes >= c->need && c->rest.bytes != 0) conn_parse_rest(c);
-    if (conn_reads(c) && c->sock != NULL) c->sock->ops->resume(c->sock);
+    parse_ahead(c);
+    if (c->sock == NULL || c->state >= CONN_ENDING) return;
+    if (conn_reads(c) || conn_ahead_wanted(c)) c->sock->ops->resume(c->sock);
 }
 
 void conn_drop_input(struct conn *c)
@@ -208,6 +252,7 @@ void conn_drop_input(struct conn *c)
     wheel_stop(&c->rate);
     list_remove(&c->in_held);
     list_remove(&c->in_input);
+    outq_free(&c->ahead.queue);
     c->paused = 0;
 }
 

@@ -141,6 +141,9 @@ bool conn_has_space(struct conn *c, const struct message *m)
 {
     size_t bytes = m->header.bytes + m->body.bytes;
     uint64_t pending_max = c->listener->o.broker->max_pending;
+    if (c->state >= CONN_ENDING) return false;
+    buffers_enforce(c);
+    if (c->state >= CONN_ENDING) return false;
     if (c->out.bytes + bytes > pending_max) conn_flush(c);
     if (c->out.bytes + bytes <= pending_max) return true;
     conn_overrun(c);
@@ -153,8 +156,9 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
     put_payload(c, to, m);
     conn_count_out(c, m->header.bytes + m->body.bytes);
     uint64_t pending_max = c->listener->o.broker->max_pending;
-    if (c->out.bytes > pending_max / 4 * 3 && sender_conn(m->from) != c)
+    if ((c->out.bytes > pending_max / 4 * 3 || buffers_crowded(c)) && sender_conn(m->from) != c)
         sender_stall(m->from, 0);
+    if (m->limited != NULL && shares_is_limited(c)) *m->limited = c->sender;
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
     struct reply_grants *grants = c->sender->grants;
     if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
@@ -204,6 +208,11 @@ void conn_subs_answer(struct conn *c, const struct message *m)
 
 /* ---- SUB and UNSUB ---- */
 
+static bool sub_has_room(struct sub *sub)
+{
+    return buffers_has_room(sub->conn);
+}
+
 static struct conn_sub *sub_new(struct conn *c, const struct parser_op *op)
 {
     struct conn_sub *s =
@@ -216,6 +225,7 @@ static struct conn_sub *sub_new(struct conn *c, const struct parser_op *op)
     s->sub.kind = SUB_CLIENT;
     s->sub.conn = c;
     s->sub.deliver = sub_deliver;
+    s->sub.has_room = sub_has_room;
     return s;
 }
 

@@ -41,6 +41,7 @@ struct listener *listener_new(const struct listener_options *o)
     scheduler_task_init(o->env, &l->input, conn_input_step);
     scheduler_task_init(o->env, &l->shedding, conn_shed_step);
     shares_init(l);
+    buffers_init(l);
     l->flush_defer.cb = listener_flush;
     l->port = o->broker->port;
     l->closed_max = o->broker->max_closed_clients;
@@ -114,6 +115,7 @@ void listener_free(struct listener *l)
     CHECK(l->conn_count == 0);
     auth_free(l->auth);
     shares_free(l);
+    buffers_free(l);
     wheel_free(l->wheel);
     map_free(&l->by_cid);
     list_remove(&l->flush_defer.node);
@@ -128,7 +130,9 @@ void listener_free(struct listener *l)
 void listener_hold(struct listener *l, bool hold)
 {
     l->hold = hold;
-    if (!hold) shares_release(l);
+    if (hold) return;
+    shares_release(l);
+    buffers_released(l);
 }
 
 void listener_tell_info(struct listener *l)

@@ -7,6 +7,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/broker.h"
+#include "broker/client/buffers.h"
 #include "broker/client/proto_errors.h"
 #include "broker/client/shares.h"
 #include "broker/core/ingress.h"
@@ -86,6 +87,7 @@ struct listener {
         uint64_t second, count, swallowed;
     } complaints;               /* conn_complain */
     struct shares shares;
+    struct buffers buffers;
     struct closed_conn *closed; /* a ring once it is full; closed_next: the oldest */
     size_t closed_next, closed_count, closed_room, closed_max;
     void (*empty)(void *ctx); /* the last connection went; NULL: nobody asks */

@@ -13,8 +13,35 @@ static struct slice *part_at(struct outq *q, uint32_t n)
     return &q->parts[(q->first + n) & (q->max - 1)];
 }
 
+void outq_meter_add(struct outq_meter *m, int64_t bytes)
+{
+    m->bytes += (uint64_t)bytes;
+    *m->total += (uint64_t)bytes;
+}
+
+static void meter_count(struct outq_meter *m, const struct chunk *chunk, bool adds)
+{
+    if (m == NULL || chunk == NULL) return;
+    uintptr_t before = (uintptr_t)map_take_u64(&m->chunks, (uintptr_t)chunk);
+    CHECK(adds || before != 0);
+    uintptr_t parts = adds ? before + 1 : before - 1;
+    if (parts != 0) map_put_u64(&m->chunks, (uintptr_t)chunk, (void *)parts);
+    if (before == 0) outq_meter_add(m, chunk->bytes);
+    if (parts == 0) outq_meter_add(m, -(int64_t)chunk->bytes);
+}
+
+void outq_set_meter(struct outq *q, struct outq_meter *m)
+{
+    for (uint32_t i = 0; i < q->count; i++) {
+        meter_count(q->meter, part_at(q, i)->chunk, false);
+        meter_count(m, part_at(q, i)->chunk, true);
+    }
+    q->meter = m;
+}
+
 static void part_pop(struct outq *q)
 {
+    meter_count(q->meter, part_at(q, 0)->chunk, false);
     slice_release(part_at(q, 0));
     q->first = (q->first + 1) & (q->max - 1);
     q->count--;
@@ -26,7 +53,7 @@ void outq_free(struct outq *q)
     while (q->count != 0)
         part_pop(q);
     free(q->parts);
-    *q = (struct outq){0};
+    *q = (struct outq){.meter = q->meter};
 }
 
 static struct slice *part_push(struct outq *q, struct slice s)
@@ -44,6 +71,7 @@ static struct slice *part_push(struct outq *q, struct slice s)
     q->count++;
     struct slice *part = part_at(q, q->count - 1);
     *part = s;
+    meter_count(q->meter, s.chunk, true);
     return part;
 }
 
@@ -106,6 +134,19 @@ static void outq_advance(struct outq *q, size_t bytes)
         bytes -= part->bytes;
         part_pop(q);
     }
+}
+
+size_t outq_take(struct outq *q, void *to, size_t bytes)
+{
+    size_t taken = 0;
+    for (uint32_t i = 0; i < q->count && taken < bytes; i++) {
+        const struct slice *part = part_at(q, i);
+        size_t n = part->bytes < bytes - taken ? part->bytes : bytes - taken;
+        memcpy((uint8_t *)to + taken, part->at, n);
+        taken += n;
+    }
+    outq_advance(q, taken);
+    return taken;
 }
 
 int outq_write(struct outq *q, struct sock *s)

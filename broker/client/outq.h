@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/net/sock.h"
+#include "store/base/map.h"
 #include "store/base/slice.h"
 
 /* A body of at least so many bytes is referenced, not copied. It may keep a whole read buffer
@@ -14,7 +15,15 @@
 #define OUTQ_BLOCK_BYTES_MIN KIB(1)
 #define OUTQ_BLOCK_BYTES_MAX KIB(64)
 
+/* Counts the memory that several queues keep alive. A chunk counts once, and with its whole size. */
+struct outq_meter {
+    uint64_t bytes;
+    uint64_t *total;   /* The sum of several meters. */
+    struct map chunks; /* By address: the number of parts that lie in the chunk. */
+};
+
 struct outq {
+    struct outq_meter *meter; /* NULL: its memory is not counted. */
     struct slice *parts; /* a ring; the first may be partly written */
     uint32_t first, count, max;
     size_t bytes;      /* pending */
@@ -22,7 +31,12 @@ struct outq {
     size_t open_bytes; /* that room */
 };
 
+void outq_meter_add(struct outq_meter *m, int64_t bytes);
+void outq_set_meter(struct outq *q, struct outq_meter *m);
+/* Empties the queue. It keeps its meter. */
 void outq_free(struct outq *q);
+/* Moves at most `bytes` from the front of the queue to `to`, and returns their number. */
+size_t outq_take(struct outq *q, void *to, size_t bytes);
 /* Room for up to `bytes` in one piece; outq_commit says how many were used. Nothing in between. */
 uint8_t *outq_room(struct outq *q, size_t bytes);
 void outq_commit(struct outq *q, const uint8_t *end);

@@ -79,6 +79,12 @@ void shares_hold(struct conn *c)
     if (!wheel_pending(&l->shares.timer)) wheel_start_in(l->wheel, &l->shares.timer, NS_PER_MS);
 }
 
+bool shares_holds_account(const struct conn *c)
+{
+    const struct share *s = map_get_u64(&c->listener->shares.accounts, (uintptr_t)c->account);
+    return s != NULL && !(list_empty(&s->held[HELD_QUIET]) && list_empty(&s->held[HELD_BUSY]));
+}
+
 void shares_logged(struct conn *c, size_t bytes, uint64_t window, bool crowded)
 {
     struct shares *all = &c->listener->shares;
@@ -158,6 +164,12 @@ static bool is_limited(struct rate_limit rate)
     return rate.msgs > 0 || rate.bytes > 0;
 }
 
+bool shares_is_limited(const struct conn *c)
+{
+    const struct broker_user *user = c->identity.user;
+    return is_limited(c->account->rate) || (user != NULL && is_limited(user->rate));
+}
+
 void shares_limit(struct conn *c, size_t bytes)
 {
     const struct broker_user *user = c->identity.user;
@@ -175,6 +187,8 @@ void shares_limit(struct conn *c, size_t bytes)
     }
     if (until_ns == now_ns) return;
     c->account->rate_pauses++;
+    struct mono *slowed_until = &c->sender->login->slowed_until;
+    if (slowed_until->ns < until_ns) slowed_until->ns = until_ns;
     c->paused |= CONN_PAUSE_RATE;
     wheel_start(c->listener->wheel, &c->rate, (struct mono){until_ns});
 }

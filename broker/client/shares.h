@@ -31,9 +31,13 @@ void shares_free(struct listener *l);
 void shares_logged(struct conn *c, size_t bytes, uint64_t window, bool crowded);
 /* Stops reading from the connection until the queue is short and it has its turn. */
 void shares_hold(struct conn *c);
+/* Returns true if a connection of this one's account is held. */
+bool shares_holds_account(const struct conn *c);
 /* Resumes held connections, now and over the next milliseconds, until the queue is long again. */
 void shares_release(struct listener *l);
 
+/* Returns true if the connection's account or user has a rate limit. */
+bool shares_is_limited(const struct conn *c);
 /* Counts a published message against the rate limits, and pauses the connection if it is over. */
 void shares_limit(struct conn *c, size_t bytes);
 /* Returns true if this node has dialled the leaf link, and the hub says that it slows the link. */

@@ -79,6 +79,7 @@ struct broker_options {
         *route_permissions; /* Publish: import; subscribe: export. NULL: all. */
     const char *client_advertise;
     uint64_t max_payload, max_control_line, max_pending;
+    uint64_t memory_budget;    /* The store's. It also sizes that of broker/client/buffers.h. */
     uint64_t max_connect_line; /* 0: see broker_connect_line_bytes. */
     uint32_t max_connections;
     bool no_clients; /* A max_connections of 0 is meant, and is not replaced by the default. */

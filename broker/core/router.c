@@ -29,6 +29,7 @@ struct router *router_new(const struct router_options *o)
     list_init(&r->accounts);
     list_init(&r->in_use);
     list_init(&r->due);
+    list_init(&r->waits);
     r->due_defer.cb = router_due;
     return r;
 }
@@ -50,6 +51,7 @@ void router_free(struct router *r)
     if (r == NULL) return;
     CHECK(list_empty(&r->in_use));
     list_remove(&r->due_defer.node);
+    list_remove(&r->waits_defer.node);
     LIST_DRAIN (struct account_router, ar, &r->accounts, in_router) {
         subject_cache_free(&ar->cache);
         subject_trie_free(&ar->trie);
@@ -224,10 +226,13 @@ static bool router_member(struct router *r,
 {
     if (g->member_count == 0) return false;
     uint32_t at = router_random(r, g->member_count), first = g->member_first;
-    for (uint32_t i = 0; i < g->member_count; i++) {
+    /* A consumer's delivery first tries the members that have room, and then all. */
+    uint32_t choosy = msg->deliver.bytes != 0 ? g->member_count : 0;
+    for (uint32_t i = 0; i < choosy + g->member_count; i++) {
         struct sub *s = m->members[first + at];
         if (++at == g->member_count) at = 0;
         if (s == NULL || (routed && sub_hidden(s))) continue;
+        if (choosy != 0 && (i < choosy) != (s->has_room == NULL || s->has_room(s))) continue;
         if (s->deliver(s, msg)) return true;
     }
     return false;

@@ -38,6 +38,7 @@ struct message {
     bool streamed;         /* by a stream's import: it goes no further */
     bool answer;           /* JetStream's or the system's: nobody is asked by it */
     bool placed;           /* A push consumer has chosen this node: queue groups use a member here. */
+    struct sender **limited; /* If not NULL, a receiver with a rate limit enters its sender here. */
     struct text deliver;   /* JetStream: route by this subject, show `subject`; empty: same */
     uint64_t holder;       /* If not 0, the queue group `group` uses a member behind this front. */
     struct text group;
@@ -70,6 +71,8 @@ struct sub {
     /* True: delivered. False: couldn't (closed, over its limit): a queue tries another member. It may
      * subscribe, unsubscribe (itself, others), publish and close connections. */
     bool (*deliver)(struct sub *s, const struct message *m);
+    /* Returns false if JetStream must wait before it sends more (receivers_wait). NULL: never. */
+    bool (*has_room)(struct sub *s);
     /* Passes messages on: who listens behind it is asked (router_ask), itself counts not. NULL: it listens itself. */
     void (*interest)(struct sub *s, struct text subject, struct router_ask *ask);
     void *owner;
@@ -151,6 +154,7 @@ void router_find_member(struct router *r, struct account *a, struct text subject
 struct router_ask {
     bool any_queue;    /* Plain subscriptions and all groups count. If false, only `queue` does. */
     bool exact;        /* Wildcards do not count. */
+    bool needs_room;   /* This node counts only if one of its subscribers has room. */
     struct text queue; /* Empty: plain subscriptions. */
     struct router_node *out;
     size_t count, max;
@@ -235,3 +239,32 @@ struct router_stats {
 };
 /* Of all accounts. `subs` counts only the subscriptions of clients. */
 void router_stats(const struct router *r, struct router_stats *out);
+
+/* ---- JetStream waits while the subscribers of a subject have no room for more output ----
+ * Its messages are in the store, so they need not wait in memory. */
+
+/* The subscribers that a sender is about to send to. */
+struct receivers {
+    struct account *account;
+    struct text subject;
+    bool bound;        /* Only those that router_bound finds, which are a push consumer's. */
+    struct text queue; /* Their queue group. */
+};
+
+struct receivers_wait {
+    struct list_node node;
+    struct receivers receivers; /* The texts must live as long as the wait. */
+    void (*ready)(struct receivers_wait *w);
+};
+
+/* Returns true if this node has such subscribers and none of them has room. A queue group that has
+ * a member on another node is never full. */
+bool receivers_full(struct router *r, struct receivers who);
+/* Calls w->ready once, later, when they are no longer full. It does nothing if w already waits. */
+void receivers_wait(struct router *r, struct receivers_wait *w, struct receivers who);
+static inline void receivers_cancel(struct receivers_wait *w)
+{
+    list_remove(&w->node);
+}
+/* Checks all waits at the end of this event-loop iteration, since a subscriber has room again. */
+void receivers_drained(struct router *r);

@@ -36,6 +36,22 @@ static void ask_add_peers(struct router_ask *ask, const struct trie_peer *peers,
         router_ask_add(ask, peers[i].node, peers[i].count);
 }
 
+/* Adds this node's subscribers. `passers` of them only pass messages on. */
+static void
+ask_add_own(struct router *r, struct router_ask *ask, struct sub **subs, size_t count, size_t passers)
+{
+    if (!ask->needs_room) {
+        router_ask_add(ask, r->o.self, count - passers);
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct sub *s = subs[i];
+        if (s == NULL || s->interest != NULL || (s->has_room != NULL && !s->has_room(s))) continue;
+        router_ask_add(ask, r->o.self, 1);
+        return;
+    }
+}
+
 /* Asks each import for the subscribers behind it, and counts the imports in `all`. Returns how many
  * import exactly this subject: behind such an import, a wildcard counts as exact. */
 static size_t
@@ -67,17 +83,18 @@ void router_ask(struct router *r, struct account *a, struct text subject, struct
     const struct trie_bag *bag =
         ask->exact ? subject_trie_find(&ar->trie, subject, ask->queue) : NULL;
     if (bag != NULL) {
-        router_ask_add(ask, r->o.self, bag->sub_count - (plain ? named_passers : 0));
+        ask_add_own(r, ask, bag->subs, bag->sub_count, plain ? named_passers : 0);
         ask_add_peers(ask, bag->peers, bag->peer_count);
     }
     if (!ask->exact && plain) {
-        router_ask_add(ask, r->o.self, m->sub_count - passers);
+        ask_add_own(r, ask, m->subs, m->sub_count, passers);
         ask_add_peers(ask, m->peers, m->peer_count);
     }
     for (size_t i = 0; i < m->group_count && !ask->exact; i++) {
         const struct match_group *g = &m->groups[i];
         if (!ask->any_queue && !text_equal(g->queue, ask->queue)) continue;
-        router_ask_add(ask, r->o.self, g->member_count);
+        if (g->member_count != 0)
+            ask_add_own(r, ask, m->members + g->member_first, g->member_count, 0);
         if (g->peer_count != 0) ask_add_peers(ask, m->group_peers + g->peer_first, g->peer_count);
     }
     router_leave(r, m);
@@ -129,4 +146,61 @@ router_sub_of(struct router *r, const struct conn *c, struct account *a, struct 
     }
     router_leave(r, m);
     return found;
+}
+
+/* ---- waiting for room ---- */
+
+#define NODES_MAX 16
+
+/* Returns true if this node has a subscriber, and sets *others if another node has one. */
+static bool is_here(struct router *r, struct receivers who, bool needs_room, bool *others)
+{
+    struct router_node nodes[NODES_MAX];
+    struct router_ask ask = {.any_queue = !who.bound,
+                             .exact = who.bound,
+                             .needs_room = needs_room,
+                             .queue = who.queue,
+                             .out = nodes,
+                             .max = NODES_MAX};
+    bool here = false;
+    router_ask(r, who.account, who.subject, &ask);
+    for (size_t i = 0; i < ask.count; i++) {
+        *(nodes[i].node == r->o.self ? &here : others) = true;
+    }
+    return here;
+}
+
+bool receivers_full(struct router *r, struct receivers who)
+{
+    bool others = false;
+    if (is_here(r, who, true, &others) || (others && who.queue.bytes != 0)) return false;
+    return is_here(r, who, false, &others);
+}
+
+static void check_waits(struct env_defer *d)
+{
+    struct router *r = CONTAINER_OF(d, struct router, waits_defer);
+    struct list rest;
+    list_init(&rest);
+    list_splice(&rest, &r->waits);
+    LIST_DRAIN (struct receivers_wait, w, &rest, node) {
+        if (receivers_full(r, w->receivers)) {
+            list_push_back(&r->waits, &w->node);
+        } else {
+            w->ready(w);
+        }
+    }
+}
+
+void receivers_wait(struct router *r, struct receivers_wait *w, struct receivers who)
+{
+    if (list_linked(&w->node)) return;
+    w->receivers = who;
+    list_push_back(&r->waits, &w->node);
+}
+
+void receivers_drained(struct router *r)
+{
+    r->waits_defer.cb = check_waits;
+    if (!list_empty(&r->waits)) env_defer(r->o.env, &r->waits_defer);
 }

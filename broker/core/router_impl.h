@@ -25,6 +25,8 @@ struct router {
     size_t pool_count;
     struct list due; /* watches to call */
     struct env_defer due_defer;
+    struct list waits; /* struct receivers_wait */
+    struct env_defer waits_defer;
     uint64_t random;
     void (*changed)(void *ctx, struct account *a, struct text subject);
     void *changed_ctx;

@@ -45,6 +45,7 @@ struct sender {
     uint32_t refs;
     uint32_t pauses;    /* Calls of sender_pause that have not been undone. */
     uint64_t id;        /* Unique on this node; 0 for a peer. */
+    struct mono slowed_until; /* The end of the last pause by a rate limit, also of a channel. */
     bool no_responders; /* It wants a 503 for a request that has no subscriber. */
 
     /* The sender whose account, rights and grants apply: this one, or the link of a channel. */

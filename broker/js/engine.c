@@ -409,6 +409,7 @@ static void tick_timer(struct env_timer *t)
     clockwork_tick(e);
     reply_rescue_tick(e);
     pressure_tick(e);
+    receivers_drained(e->o.router); /* A receiver without room may have unsubscribed. */
     engine_frames_tick(e);
     LIST_FOREACH (struct js_consumer, jc, &e->consumers, in_engine) {
         pull_tick(jc);

@@ -101,6 +101,13 @@ static void take_pull_end(struct engine *e, node_id from, struct reader *r)
         pull_queue_remove(e, from, id);
 }
 
+static void take_pull_pause(struct engine *e, node_id from, struct reader *r)
+{
+    uint64_t id = reader_u64(r);
+    bool paused = reader_u8(r) != 0;
+    if (!r->bad) pull_queue_pause(e, from, id, paused);
+}
+
 static void take_pin(struct engine *e, node_id from, struct reader *r)
 {
     struct js_consumer *jc = consumer_of(e, reader_u32(r));
@@ -160,6 +167,9 @@ frame_take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct 
         return;
     case ENGINE_PULL_END:
         take_pull_end(e, from->id, &r);
+        return;
+    case ENGINE_PULL_PAUSE:
+        take_pull_pause(e, from->id, &r);
         return;
     case ENGINE_STATUS:
         take_status(e, &r);

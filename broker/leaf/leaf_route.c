@@ -242,6 +242,8 @@ static void ask_subs(struct router_ask *ask, struct sub *const *subs, size_t cou
 {
     for (size_t i = 0; i < count; i++) {
         const struct leaf_path *p = subs[i]->owner;
+        if (ask->needs_room && !p->gone && p->link != NULL && !buffers_has_room(p->link->conn))
+            continue;
         uint32_t members = CONTAINER_OF(subs[i], struct leaf_sub, sub)->members;
         if (!p->gone) router_ask_add_held(ask, p->node, members, p->holder);
     }

@@ -186,6 +186,7 @@ static void health_rows(const struct metric_input *in, struct metric_list *out)
     GAUGE(out, "gannet_disk_free_bytes", disk_known ? (double)f[VITAL_DISK_FREE_BYTES] : NAN, "Free space of the file system that holds the store.");
     GAUGE(out, "gannet_memory_budget_bytes", f[VITAL_BUDGET_BYTES], "Memory budget of the store.");
     GAUGE(out, "gannet_memory_budget_used_bytes", f[VITAL_MEMORY_BYTES], "Part of the memory budget that is in use.");
+    GAUGE(out, "gannet_connection_memory_bytes", in->m->listener->buffers.bytes, "Memory that the input and output of all connections take.");
     GAUGE(out, "gannet_feature_level", g == NULL ? 0 : state_level(in->m->parts->state), "Feature level of the cluster's data. Versions that do not know it are refused.");
     GAUGE(out, "gannet_feature_level_known", level_build.speaks, "Highest feature level that this node's version knows.");
     GAUGE(out, "gannet_quarantines", f[VITAL_QUARANTINES], "Directories of quarantined data in this node's store.");

@@ -35,6 +35,10 @@
 #define ACCEPTS_MAX 64 /* in one turn */
 #define DROPS_MAX 32   /* reads of what comes after the end; a peer that goes on is reset */
 #define KEEPALIVE_S 15
+/* The kernel buffers megabytes for a peer that doesn't read. That counts towards a container's
+ * memory, and at the machine's limit for TCP all sockets stall. So only a few sockets get that. */
+#define ROOMY_SOCKETS 24
+#define UNSENT_BYTES (64 << 10) /* What the kernel holds for each further one, beyond its window. */
 #define CONNECT_NS NS_PER_S
 
 struct net_uv {
@@ -305,7 +309,7 @@ static const struct sock_ops sock_uv_ops = {
 };
 
 /* Options that can't be had (a unix socket in a test, an odd kernel) don't end the connection. */
-static void tune(int fd)
+static void tune(const struct net_uv *net, int fd)
 {
     static const struct {
         int level, name, value;
@@ -317,6 +321,8 @@ static void tune(int fd)
     };
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
         setsockopt(fd, rows[i].level, rows[i].name, &rows[i].value, sizeof rows[i].value);
+    if (net->refs > ROOMY_SOCKETS)
+        setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES}, sizeof(int));
 }
 
 /* Takes over fd. NULL: libuv doesn't want it; fd is then closed. */
@@ -333,7 +339,7 @@ static struct sock_uv *sock_new(struct net_uv *net, int fd)
     }
     s->poll.data = s;
     net->refs++;
-    tune(fd);
+    tune(net, fd);
     return s;
 }
 

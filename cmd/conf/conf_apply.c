@@ -287,7 +287,7 @@ static void apply_jetstream(struct conf *c, struct env *env, struct node_options
     o->broker.engine.lenient = !js->strict;
     o->broker.engine.long_acks = js->long_acks;
     o->broker.js_max_memory = memory_share(); /* unless said otherwise: conf_apply_limits */
-    o->budget_bytes = memory_budget(js);
+    o->budget_bytes = o->broker.memory_budget = memory_budget(js);
     o->broker.js_max_file = disk_share(env, o->store_dir);
 }
 

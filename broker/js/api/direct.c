@@ -39,6 +39,7 @@ struct direct_call {
     uint64_t wire_bytes; /* What the answer has added to its client's output. */
     stream_seq last;
     struct multi_last multi;
+    struct receivers_wait room;
     /* These last for one step. */
     struct stream *from;
     struct store_cursor cursor;
@@ -94,6 +95,27 @@ static bool direct_full(const struct direct_call *d)
 {
     if (d->want.max_bytes != 0) return d->bytes >= d->want.max_bytes;
     return d->sent != 0 && d->wire_bytes >= d->account->engine->o.max_pending;
+}
+
+static void direct_has_room(struct receivers_wait *w)
+{
+    struct direct_call *d = CONTAINER_OF(w, struct direct_call, room);
+    list_remove(&d->read.node);
+    engine_read_later(d->account->engine, &d->read);
+}
+
+/* Returns true if the batch must wait, since its client has no room. It is then queued. */
+static bool direct_waits_for_room(struct direct_call *d)
+{
+    struct engine *e = d->account->engine;
+    const struct receivers client = {.account = d->reply_account, .subject = d->reply};
+    if (!receivers_full(e->o.router, client)) return false;
+    d->room.ready = direct_has_room;
+    receivers_wait(e->o.router, &d->room, client);
+    list_push_back(&e->no_room, &d->read.node);
+    /* Otherwise the request would hold back the results of all later ones of its front. */
+    if (d->request != NULL) front_request_progress(d->request, (struct front_progress){0});
+    return true;
 }
 
 /* ---- one, a batch ---- */
@@ -172,6 +194,7 @@ static int batch_send(struct direct_call *d)
     uint64_t begun_at = d->bytes;
     struct store_msg m;
     while (d->sent < w->batch && !direct_full(d)) {
+        if (direct_waits_for_room(d)) return DIRECT_QUEUED;
         int rc = message_next(d->from, &d->read.resume, w->next_by, &d->cursor, &m);
         if (rc != 0) return rc;
         d->read.resume = m.seq + 1;
@@ -186,7 +209,7 @@ static int batch_send(struct direct_call *d)
  * go on; else the whole request is done again later. */
 static bool batch_ends(const struct direct_call *d, int rc)
 {
-    return rc == 0 || rc == E_NOTFOUND || (d->sent != 0 && rc != E_BUSY && rc != E_AGAIN);
+    return rc == 0 || rc == E_NOTFOUND || (d->sent != 0 && rc < 0 && rc != E_BUSY && rc != E_AGAIN);
 }
 
 static int direct_batch(struct direct_call *d)
@@ -212,6 +235,7 @@ static int multi_send(struct direct_call *d)
     while ((d->want.batch == 0 || d->sent < d->want.batch) && !direct_full(d)) {
         struct store_msg m;
         if (d->bytes - begun_at > JS_STEP_BYTES) return E_AGAIN;
+        if (direct_waits_for_room(d)) return DIRECT_QUEUED;
         int rc = multi_last_next(&d->multi, &d->cursor, &m);
         if (rc != 0) return rc;
         d->pending = multi_last_left(&d->multi) + 1; /* direct_send subtracts this message. */
@@ -225,7 +249,7 @@ static int multi_answer(struct direct_call *d)
 {
     int rc = multi_send(d);
     d->pending = multi_last_left(&d->multi);
-    if (rc == E_BUSY || rc == E_AGAIN) multi_last_pause(&d->multi);
+    if (rc == E_BUSY || rc == E_AGAIN || rc == DIRECT_QUEUED) multi_last_pause(&d->multi);
     if (!batch_ends(d, rc)) return rc;
     direct_end(d, d->multi.up_to);
     return 0;
@@ -346,6 +370,7 @@ static void direct_read_done(struct js_read *r)
         d->from = direct_stream(d->account, d->stream);
         if (!direct_step(d)) return;
     }
+    receivers_cancel(&d->room);
     multi_last_free(&d->multi);
     arena_free(&d->json);
     engine_read_end(r);

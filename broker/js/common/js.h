@@ -227,6 +227,10 @@ struct js_client_role {
     struct wheel_entry heartbeat;
     struct mono sent_at;
     struct unreadable_held *held; /* committed deliveries that wait, see unreadable.c */
+    bool no_room;                 /* deliver_out has stopped because the receiver has no room. */
+    bool paused;                  /* A push consumer waits for room, or still holds what did. */
+    struct receivers_wait room;   /* That wait. */
+    struct ack_extend *extend;    /* NULL unless a message needs it (ack_extend.h). */
     struct list_node round;       /* in engine.rounds: for a linearizable read */
     unsigned rounds;              /* that were read since something is held */
 };
@@ -307,6 +311,7 @@ struct engine {
     struct list calls;   /* struct api_call in flight */
     struct list asks;    /* questions to peers in flight */
     uint64_t ask_last;
+    struct list no_room;    /* struct js_read whose receiver has no room */
     struct list unreadable; /* struct js_read whose message is damaged */
     struct list snapshots, restores;
     uint32_t in_flight[256]; /* Requests by a hash of their connection (reply_note.c). */

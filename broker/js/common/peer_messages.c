@@ -68,6 +68,15 @@ void engine_frames_pull_end(struct engine *e, uint32_t consumer, uint64_t id, bo
     frame_to_leader(e, &w);
 }
 
+/* A leader of an earlier version ignores it, and its deliveries are held meanwhile. */
+void engine_frames_pull_pause(struct engine *e, uint64_t id, bool paused)
+{
+    struct writer w = engine_frames_begin(ENGINE_PULL_PAUSE);
+    writer_u64(&w, id);
+    writer_u8(&w, paused);
+    frame_to_leader(e, &w);
+}
+
 void engine_frames_status(struct engine *e, node_id node, uint64_t id, int code, uint64_t sent)
 {
     if (e->o.cluster == NULL) return;

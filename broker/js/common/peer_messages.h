@@ -7,6 +7,7 @@
  *                                 a client of the sender's waits; said again
  *   pull end  u32 consumer, u64 id, u8 expired   it is gone; or waits for a status, behind what was
  *                                 picked for it
+ *   pull pause  u64 id, u8 paused   to the leader: its client has no room, or has room again (level 6)
  *   status    u64 id, u8 code, u64 sent   the leader ends a request
  *   stepdown  u64 node            to the leader: hand over, to this one (0: to anyone)
  *   remove    u64 node            to the leader: this member is to go
@@ -46,7 +47,8 @@ enum engine_frame {
     ENGINE_FLOW,
     ENGINE_FLOW_ANSWER,
     ENGINE_COPIES,
-    ENGINE_LOCALS
+    ENGINE_LOCALS,
+    ENGINE_PULL_PAUSE
 };
 enum locals_news {
     LOCALS_ADDED,
@@ -75,6 +77,7 @@ struct pull_registration {
 };
 void engine_frames_pull(struct engine *e, const struct pull_registration *r);
 void engine_frames_pull_end(struct engine *e, uint32_t consumer, uint64_t id, bool expired);
+void engine_frames_pull_pause(struct engine *e, uint64_t id, bool paused);
 void engine_frames_status(struct engine *e, node_id node, uint64_t id, int code, uint64_t sent);
 /* To the leader: hand over, to that node or, 0, to anyone; remove that node. */
 void engine_frames_stepdown(struct engine *e, node_id to);

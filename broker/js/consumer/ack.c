@@ -12,6 +12,7 @@
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
@@ -182,6 +183,7 @@ void ack_flush(struct js_consumer *jc)
 
 void ack_free(struct js_consumer *jc)
 {
+    ack_extend_free(jc);
     replies_end(jc->engine, &jc->client.acks.replies, false);
     free(jc->client.acks.seqs);
     jc->client.acks.seqs = NULL;
@@ -236,6 +238,7 @@ void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, s
     for (size_t i = 0; c != NULL && i < count; i++) {
         struct consumer_pending p;
         if (!pending_find(&c->pending, items[i].sseq, &p) || p.cseq != items[i].cseq) continue;
+        ack_extend_forget(jc, items[i].sseq);
         if (!unsent && c->config.max_deliver > 0 && p.deliveries >= (uint64_t)c->config.max_deliver)
             continue;
         back.cseq = items[i].cseq;
@@ -266,7 +269,9 @@ static int64_t nak_delay(struct text argument)
 static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const struct message *m)
 {
     struct text argument;
-    switch (ack_payload_parse(m->body, &argument)) {
+    enum ack_payload payload = ack_payload_parse(m->body, &argument);
+    if (payload != ACK_PAYLOAD_PROGRESS) ack_extend_forget(jc, s->sseq);
+    switch (payload) {
     case ACK_PAYLOAD_ACK:
         advisory_ack(jc, s->sseq);
         ack_plain(jc, s->sseq, m);

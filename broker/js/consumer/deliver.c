@@ -381,7 +381,7 @@ static bool deliver_step(struct js_consumer *jc)
                                  consumer_tracks(jc->consumer));
     bool there = deliver_pick_again(jc, &slot, &p);
     if (there && !slot.too_big) deliver_pick_fresh(jc, &slot, &p, fresh);
-    if (jc->leader.order != NULL) qsort(p.fresh, p.fresh_count, sizeof *p.fresh, array_compare_i64);
+    if (jc->leader.order != NULL) qsort(p.fresh, p.fresh_count, sizeof *p.fresh, array_compare_u64);
     uint32_t count = p.fresh_count + p.again_count;
     bool wants_more = slot.waiting == NULL || (uint64_t)slot.waiting->asked.batch > count;
     p.skip_to = wants_more && !p.next ? deliver_end(jc, p.fresh_count) : 0;
@@ -424,12 +424,15 @@ static bool deliver_local_one(struct js_consumer *jc, struct deliver_slot *slot)
 {
     struct consumer *c = jc->consumer;
     struct store_msg m;
+    struct pull_request *p = slot->waiting == NULL ? NULL : pull_find(jc->engine, slot->request);
+    if (jc->push ? push_waits_for_room(jc) : p != NULL && pull_waits_for_room(p)) {
+        engine_consumer_later(jc); /* Another request may have room. */
+        return false;
+    }
     if (deliver_next(jc, &m) != 0) return false;
     if (!deliver_fits(jc, slot, &m) || !deliver_replay(jc, &m)) return false;
     struct deliver_to to = {.account = jc->stream->account, .subject = c->config.deliver_subject};
-    struct pull_request *p = NULL;
     if (slot->waiting != NULL) {
-        p = pull_find(jc->engine, slot->request);
         if (p == NULL) pull_queue_finish(slot->waiting, PULL_GONE);
         if (p == NULL || !pull_address(p, &to)) { /* it isn't among those who wait any more */
             slot->waiting = NULL;

@@ -5,6 +5,7 @@
 
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
@@ -80,7 +81,9 @@ bool deliver_send(struct js_consumer *jc,
 {
     struct engine *e = jc->engine;
     char reply[JS_REPLY_BYTES];
+    struct sender *limited = NULL;
     struct message out = {.account = to->account,
+                          .limited = &limited,
                           .subject = m->subject,
                           .reply = deliver_reply(jc, m, it, reply),
                           .header = m->header,
@@ -94,8 +97,10 @@ bool deliver_send(struct js_consumer *jc,
     bool bare = jc->consumer->config.headers_only;
     struct text pin = text_of(to->pin);
     if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
-    if (bare || pin.bytes != 0) return deliver_more_headers(e, &out, bare, pin) != 0;
-    return router_publish(e->o.router, &out) != 0;
+    size_t receivers = bare || pin.bytes != 0 ? deliver_more_headers(e, &out, bare, pin)
+                                              : router_publish(e->o.router, &out);
+    ack_extend_sent(jc, it, limited);
+    return receivers != 0;
 }
 
 int64_t
@@ -160,6 +165,8 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
         struct store_msg m;
         int64_t bytes = 0;
         if (!pull_address(p, &to) || deliver_too_late(jc, p, &d->items[i])) break;
+        jc->client.no_room = jc->cursor.patient && pull_waits_for_room(p);
+        if (jc->client.no_room) return i;
         /* Gone meanwhile, and out of pending too: the request goes on, pull_tick tells the leader.
          */
         int rc = deliver_item(jc, &d->items[i], &m);
@@ -188,6 +195,11 @@ static size_t deliver_out_push(struct js_consumer *jc, const struct state_delive
     for (size_t i = 0; i < d->count; i++) {
         struct store_msg m;
         int64_t bytes = 0;
+        jc->client.no_room = jc->cursor.patient && push_waits_for_room(jc);
+        if (jc->client.no_room) {
+            push_sent_all(jc);
+            return i;
+        }
         int rc = deliver_item(jc, &d->items[i], &m);
         if (rc == E_NOTFOUND) continue;
         if (rc != 0) return i;
@@ -197,12 +209,15 @@ static size_t deliver_out_push(struct js_consumer *jc, const struct state_delive
         }
         push_sent(jc, bytes);
     }
+    /* Messages that can't be held were sent in any case, but the next ones can wait. */
+    if (!jc->cursor.patient) (void)push_waits_for_room(jc);
     push_sent_all(jc);
     return d->count;
 }
 
 size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d)
 {
+    jc->client.no_room = false;
     if (d->holder != 0 && !recall_serves(jc->engine, d->holder)) {
         ack_undeliverable(jc, d->items, d->count);
         return d->count;

@@ -61,6 +61,9 @@ struct pull_request {
     uint64_t behind; /* so many NAKs */
     struct mono sent_at;
     bool bytes_limited;
+    bool paused;   /* It waits for room, or deliveries that did are still held. */
+    unsigned held; /* Its deliveries that are committed and not sent yet. */
+    struct receivers_wait room;
     enum pull_state state;
     enum pull_end held_end; /* A status that overtook the last messages; PULL_GONE if none. */
     uint64_t held_sent;
@@ -131,6 +134,8 @@ static void pull_free(struct pull_request *p)
     wheel_stop(&p->expiry);
     wheel_stop(&p->heartbeat);
     wheel_stop(&p->absence);
+    receivers_cancel(&p->room);
+    if (p->held != 0 && p->consumer->consumer != NULL) engine_consumer_dirty(p->consumer);
     p->consumer->active = env_mono(e->o.env);
     engine_consumer_release(p->consumer);
     free(p);
@@ -147,11 +152,24 @@ static void pull_untell(struct pull_request *p)
     }
 }
 
+static void pull_tell_pause(struct pull_request *p)
+{
+    struct engine *e = p->consumer->engine;
+    if (engine_decides(p->consumer)) {
+        pull_queue_pause(e, e->o.self, p->asked.id, p->paused);
+    } else {
+        engine_frames_pull_pause(e, p->asked.id, p->paused);
+    }
+}
+
+/* A paused request isn't registered anew, since its batch still counts the held messages. */
 static void pull_tell(struct pull_request *p)
 {
     struct js_consumer *jc = p->consumer;
     if (p->state != PULL_STATE_WAITING) return;
-    if (engine_decides(jc)) {
+    if (p->paused) {
+        pull_tell_pause(p);
+    } else if (engine_decides(jc)) {
         pull_queue_add(jc, jc->engine->o.self, &p->asked);
     } else {
         engine_frames_pull(jc->engine, &p->asked);
@@ -195,6 +213,10 @@ static void pull_expired(struct wheel_entry *w)
         return;
     }
     if (pull_expire(p)) return;
+    if (p->paused && p->held != 0) { /* The status must follow the held messages. */
+        wheel_start_in(e->wheel, w, PULL_LAST_NS);
+        return;
+    }
     if (p->state != PULL_STATE_ABSENT) pull_untell(p);
     pull_move(p, PULL_STATE_LINGERING);
     wheel_stop(&p->heartbeat);
@@ -215,7 +237,7 @@ static void pull_heartbeat(struct wheel_entry *w)
         due = now + p->heartbeat_ns;
     }
     wheel_start(e->wheel, w, (struct mono){due});
-    if (due != now + p->heartbeat_ns) return;
+    if (due != now + p->heartbeat_ns || p->paused) return;
     if (p->asked.no_wait && p->asked.sent != 0) {
         pull_withdraw(p, PULL_NO_MESSAGES); /* it had what there was, and hears now that this was all */
         return;
@@ -239,6 +261,7 @@ static void pull_absence(struct wheel_entry *w)
 static void pull_absent(struct pull_request *p)
 {
     struct engine *e = p->consumer->engine;
+    if (p->paused) receivers_drained(e->o.router);
     /* An expiring or lingering request ends soon by its own timer. */
     if (p->state == PULL_STATE_EXPIRING) pull_untell(p);
     if (p->state != PULL_STATE_WAITING) return;
@@ -522,6 +545,42 @@ bool pull_address(struct pull_request *p, struct deliver_to *to)
     memcpy(to->pin, p->pin, sizeof to->pin);
     if (p->pin[0] == '\0') (void)pin_of(e->o.self, p->asked.id, to->pin);
     return true;
+}
+
+static void pull_resume(struct pull_request *p)
+{
+    if (!p->paused || p->held != 0 || list_linked(&p->room.node)) return;
+    p->paused = false;
+    pull_tell_pause(p);
+}
+
+static void pull_has_room(struct receivers_wait *w)
+{
+    struct pull_request *p = CONTAINER_OF(w, struct pull_request, room);
+    engine_consumer_dirty(p->consumer);
+    pull_resume(p);
+}
+
+bool pull_waits_for_room(struct pull_request *p)
+{
+    struct router *router = p->consumer->engine->o.router;
+    const struct receivers client = {.account = p->watch.account, .subject = p->watch.subject};
+    if (!receivers_full(router, client)) return false;
+    p->room.ready = pull_has_room;
+    receivers_wait(router, &p->room, client);
+    if (p->paused) return true;
+    p->paused = true;
+    pull_tell_pause(p);
+    return true;
+}
+
+void pull_count_held(struct engine *e, uint64_t id, int change)
+{
+    struct pull_request *p = pull_find(e, id);
+    if (p == NULL) return;
+    CHECK(change > 0 || p->held != 0);
+    p->held += (unsigned)change;
+    pull_resume(p);
 }
 
 bool pull_over(const struct pull_request *p)

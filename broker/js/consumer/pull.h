@@ -28,6 +28,10 @@ struct pull_request *pull_find(struct engine *e, uint64_t id);
 /* Finds where a message for this request goes. False: nobody is there any more. */
 bool pull_address(struct pull_request *p, struct deliver_to *to);
 int64_t pull_room(const struct pull_request *p); /* bytes that it may still get; INT64_MAX: any */
+/* Returns true if the request's client has no room. The request is then paused until it has. */
+bool pull_waits_for_room(struct pull_request *p);
+/* Counts a delivery for the request that unreadable.c holds (1) or has released (-1). */
+void pull_count_held(struct engine *e, uint64_t id, int change);
 bool pull_over(const struct pull_request *p);    /* it expired, and its client knows */
 /* Takes the request back from who decides, and ends it with this status. */
 void pull_withdraw(struct pull_request *p, enum pull_end end);

@@ -93,6 +93,7 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
     struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, r->id));
     if (w != NULL) {
         w->seen = env_mono(e->o.env);
+        w->paused = false;
         engine_consumer_dirty(jc); /* its node may have been away for a moment */
         return;
     }
@@ -124,6 +125,15 @@ void pull_queue_remove(struct engine *e, node_id node, uint64_t id)
 {
     struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, id));
     if (w != NULL) waiting_free(w);
+}
+
+void pull_queue_pause(struct engine *e, node_id node, uint64_t id, bool paused)
+{
+    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, id));
+    if (w == NULL) return;
+    w->paused = paused;
+    w->seen = env_mono(e->o.env);
+    if (!paused) engine_consumer_dirty(w->consumer);
 }
 
 bool pull_queue_expire(struct engine *e, node_id node, uint64_t id)
@@ -161,7 +171,7 @@ static bool waiting_there(const struct pull_waiting *w)
 
 static bool waiting_wants(const struct pull_waiting *w, const struct js_consumer *jc)
 {
-    if (w->ended || w->asked.batch <= 0 || !waiting_there(w)) return false;
+    if (w->ended || w->paused || w->asked.batch <= 0 || !waiting_there(w)) return false;
     if (pin_used(jc) && jc->pin.id[0] != '\0' && w->pin[0] == '\0') return false;
     if (w->asked.min_pending <= 0 && w->asked.min_ack_pending <= 0) return true;
     if (w->asked.min_pending > 0 && waiting_left(jc) >= (uint64_t)w->asked.min_pending) return true;
@@ -333,7 +343,7 @@ void pull_queue_settle(struct js_consumer *jc)
     list_init(&now);
     LIST_FOREACH_SAFE (struct pull_waiting, w, &jc->leader.waiting, node_in_consumer) {
         if (!w->asked.no_wait || w->ended || w->in_flight != 0 || !waiting_there(w)) continue;
-        if (w->asked.has_expires && w->asked.sent == 0) continue;
+        if (w->paused || (w->asked.has_expires && w->asked.sent == 0)) continue;
         if (group_applied(jc->engine->o.group) < w->committed) {
             /* A node that applies faster may have acknowledged a message that isn't here yet. */
             engine_read_consumer(jc);

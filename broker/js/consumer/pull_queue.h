@@ -30,6 +30,7 @@ struct pull_waiting {
     struct pull_registration asked; /* Kept up to date; its `due` is 0 unless its client is here. */
     uint64_t in_flight;             /* picked and not yet applied */
     bool bytes_limited;
+    bool paused;   /* Its client has no room for more. */
     unsigned turn; /* of the consumer, when it was last served */
     bool ended;    /* waits only for what is in flight */
     enum pull_end end;
@@ -42,6 +43,7 @@ struct pull_waiting {
  * then. */
 void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_registration *r);
 void pull_queue_remove(struct engine *e, node_id node, uint64_t id);
+void pull_queue_pause(struct engine *e, node_id node, uint64_t id, bool paused);
 /* Its time is over: it ends behind what was picked for it. False: nobody knows it. */
 bool pull_queue_expire(struct engine *e, node_id node, uint64_t id);
 /* The next one to be served; *share: at most so many for it now. NULL: nobody waits. */

@@ -133,6 +133,7 @@ static void push_changed(struct router_watch *w)
     if (bound && (!jc->bound || push_sender(jc) != jc->engine->o.self))
         jc->flow = (struct js_flow){.window = PUSH_WINDOW_MIN};
     jc->bound = bound;
+    if (jc->client.paused) receivers_drained(jc->engine->o.router);
     jc->active = env_mono(jc->engine->o.env);
     clockwork_idle_arm(jc);
     jc->leader.skip_due = bound;
@@ -183,7 +184,8 @@ static void push_heartbeat(struct wheel_entry *w)
     bool silent = now - jc->client.sent_at.ns >= interval;
     if (silent) {
         jc->client.sent_at.ns = now;
-        bool sends = push_sender(jc) == e->o.self;
+        /* A heartbeat before held messages would make the client believe that it has lost them. */
+        bool sends = push_sender(jc) == e->o.self && jc->client.held == NULL;
         if (sends) push_heartbeat_send(jc);
         if (sends && jc->consumer != NULL && push_ack_is_missing(jc)) push_fc_ask(jc);
         if (jc->consumer == NULL) return;
@@ -193,10 +195,40 @@ static void push_heartbeat(struct wheel_entry *w)
 
 /* ---- flow control ---- */
 
-/* Of what this node sent, too much is unanswered. */
+/* Of what this node sent, too much is unanswered or still in the subscribers' queues. */
 static bool push_full(const struct js_consumer *jc)
 {
-    return jc->consumer->config.flow_control && jc->flow.sent >= jc->flow.window;
+    return jc->client.paused ||
+           (jc->consumer->config.flow_control && jc->flow.sent >= jc->flow.window);
+}
+
+void push_resume(struct js_consumer *jc)
+{
+    if (!jc->client.paused || jc->client.held != NULL || list_linked(&jc->client.room.node)) return;
+    jc->client.paused = false;
+    engine_frames_flow(jc, push_full(jc));
+}
+
+static void push_has_room(struct receivers_wait *w)
+{
+    struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, client.room);
+    engine_consumer_dirty(jc);
+    push_resume(jc);
+}
+
+bool push_waits_for_room(struct js_consumer *jc)
+{
+    const struct consumer_config *c = &jc->consumer->config;
+    struct router *router = jc->engine->o.router;
+    const struct receivers subscribers = {.account = jc->stream->account,
+                                          .subject = c->deliver_subject,
+                                          .bound = true,
+                                          .queue = c->deliver_group};
+    if (!receivers_full(router, subscribers)) return false;
+    jc->client.room.ready = push_has_room;
+    receivers_wait(router, &jc->client.room, subscribers);
+    jc->client.paused = true;
+    return true;
 }
 
 bool push_stalled(const struct js_consumer *jc)
@@ -367,6 +399,7 @@ void push_open(struct js_consumer *jc)
 void push_close(struct js_consumer *jc)
 {
     router_unwatch(jc->engine->o.router, &jc->client.watch);
+    receivers_cancel(&jc->client.room);
     wheel_stop(&jc->client.heartbeat);
     free(jc->client.watch_subject);
     jc->client.watch_subject = NULL;
@@ -380,4 +413,5 @@ void push_reopen(struct js_consumer *jc)
     push_close(jc);
     push_open(jc);
     if (stays) jc->flow = flow;
+    push_resume(jc);
 }

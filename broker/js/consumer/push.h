@@ -16,6 +16,10 @@ struct deliver_slot;
 node_id
 push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, struct deliver_slot *slot);
 void push_sent(struct js_consumer *jc, int64_t bytes);
+/* Returns true if the subscribers have no room. The consumer is then stalled until they have. */
+bool push_waits_for_room(struct js_consumer *jc);
+/* Ends that stall, if they have room and no delivery is held any more. */
+void push_resume(struct js_consumer *jc);
 bool push_stalled(const struct js_consumer *jc);
 /* How many bytes may be picked now, of `most`: what is in flight counts as if it were sent. */
 int64_t push_room(const struct js_consumer *jc, int64_t most);

@@ -9,20 +9,24 @@
  *                  held there with all that follow it.
  *
  * A delivery is held, too, when this node hears of it late (deliver.c): until its state is that of
- * the others, which says if the message is still this client's. */
+ * the others, which says if the message is still this client's. And it is held while its receiver
+ * has no room (receivers_wait); deliveries for other pull requests then pass it. */
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/js/common/runtime.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/deliver_send.h"
+#include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/push.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
 #define UNREADABLE_AGAIN_NS (100 * NS_PER_MS)
 #define UNREADABLE_TRIES 45
-#define UNREADABLE_HELD_MAX 1024 /* deliveries of one consumer; what is beyond comes back later */
+#define UNREADABLE_HELD_MAX 16384 /* deliveries of one consumer; what is beyond comes back later */
 #define UNREADABLE_AHEAD 16       /* Messages of a held delivery that are fetched at a time. */
 #define UNREADABLE_LOG_NS (60 * NS_PER_S)
 
@@ -44,6 +48,7 @@ void unreadable_init(struct engine *e)
     e->cold = arena_alloc(&e->parts, sizeof *e->cold);
     e->cold->engine = e;
     list_init(&e->unreadable);
+    list_init(&e->no_room);
     list_init(&e->cold->reads);
     list_init(&e->cold->consumers);
     store_on_loaded(state_store(e->o.state), unreadable_loaded, e);
@@ -55,6 +60,7 @@ void unreadable_free(struct engine *e)
     env_timer_stop(&e->cold->timer);
     list_splice(&e->reads, &e->unreadable);
     list_splice(&e->reads, &e->cold->reads);
+    list_splice(&e->reads, &e->no_room);
     store_on_loaded(state_store(e->o.state), NULL, NULL);
 }
 
@@ -126,6 +132,7 @@ struct unreadable_held {
     size_t from, count;
     size_t fetched; /* The items below this one were fetched ahead. */
     uint8_t tries;  /* The waits for item `from`. The consumer's cursor may be closed meanwhile. */
+    bool extended;  /* ack_extend.h knows its items. */
     struct state_item items[];
 };
 
@@ -144,10 +151,10 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     if (count != 0) memcpy(h->items, d->items + from, count * sizeof h->items[0]);
     *end = h;
     jc->engine->holding++;
-    if (held == 0) { /* else it waits already, for the first of them */
-        jc->client.rounds = 0;
-        engine_consumer_dirty(jc);
-    }
+    if (!jc->push) pull_count_held(jc->engine, h->request, 1);
+    if (held == 0) jc->client.rounds = 0;
+    /* Otherwise it waits already, for the first of them. */
+    if (held == 0 || !jc->unreadable) engine_consumer_dirty(jc);
     return true;
 }
 
@@ -170,8 +177,9 @@ static void fetch_ahead(const struct js_consumer *jc, struct unreadable_held *h)
  * the others who take longer than ack_wait allows, and would for ever. */
 void unreadable_release(struct js_consumer *jc)
 {
+    struct unreadable_held **at = &jc->client.held;
     struct unreadable_held *h;
-    while (jc->consumer != NULL && (h = jc->client.held) != NULL) {
+    while (jc->consumer != NULL && (h = *at) != NULL) {
         if (!deliver_current(jc) && jc->client.rounds < 2) {
             engine_read_consumer(jc);
             return;
@@ -184,13 +192,24 @@ void unreadable_release(struct js_consumer *jc)
         jc->cursor.tries = h->tries;
         h->from += deliver_out(jc, &d);
         h->tries = jc->cursor.tries;
+        if (jc->client.no_room) {
+            if (!h->extended) ack_extend_held(jc, h->items + h->from, h->count - h->from);
+            h->extended = true;
+            at = &h->next;
+            continue;
+        }
         if (h->from < h->count) {
             if (jc->cursor.tries != 0) fetch_ahead(jc, h);
             unreadable_consumer(jc);
             return;
         }
-        jc->client.held = h->next;
+        *at = h->next;
         jc->engine->holding--;
+        if (jc->push) {
+            push_resume(jc);
+        } else {
+            pull_count_held(jc->engine, h->request, -1);
+        }
         free(h);
     }
     jc->client.rounds = 0;

@@ -1,11 +1,14 @@
 """Limits on the messages and bytes that an account or a user publishes in a second."""
 
 import concurrent.futures
+import fcntl
 import socket
+import termios
 import time
 
 import pytest
 
+from js_helpers import SECOND, consumer, info, make, messages, publish, sequences
 from servers import eventually, free_port
 
 CONFIG = """jetstream {{ store_dir: STORE }}
@@ -54,6 +57,48 @@ def test_a_slowed_client_that_closes_loses_nothing(env):
     sender.send(b"PUB s 1000\r\n%s\r\n" % (BODY * 10) * COUNT)
     sender.sock.shutdown(socket.SHUT_WR)
     eventually(lambda: node.json("/varz")["in_msgs"] == COUNT, 30)
+
+
+@pytest.mark.parametrize("reply", [b"", b"unread"], ids=["unread INFO", "PubAcks"])
+def test_a_slowed_client_whose_close_resets_the_connection_loses_nothing(env, reply):
+    env.only_gannet()
+    none = {"account": "max_payload: -1", "user": "max_msgs_per_second: -1"}
+    node = env.server(start=False).configure(CONFIG.format(**{**none, "user": "max_msgs_per_second: 10"})).start()
+    make(node.login("other"), subjects=["s"])
+    sender = node.login("a")
+    count = 2000  # More than the server's kernel takes.
+    sender.send(b"SUB unread 1\r\nPING\r\n" + b"PUB s %s 1000\r\n%s\r\n" % (reply, BODY * 10) * count)
+    eventually(lambda: fcntl.ioctl(sender.sock, termios.TIOCOUTQ, bytes(4)) == bytes(4), what="an empty send queue")
+    sender.close()
+    assert node.json("/varz")["in_msgs"] < count
+    node.reload(CONFIG.format(**none))
+    eventually(lambda: messages(node.login("other")) == count, 30)
+    eventually(lambda: all(one["authorized_user"] != "a" for one in node.json("/connz?auth=1")["connections"]))
+
+
+@pytest.mark.parametrize("pushed", [True, False], ids=["push", "pull"])
+@pytest.mark.parametrize("size", [1, 3])
+def test_jobs_do_not_time_out_while_a_limit_holds_their_acks_up(env, pushed, size):
+    env.only_gannet()
+    config = CONFIG.format(account="max_payload: -1", user="max_msgs_per_second: 100")
+    args = ("-c", env.file("limited.conf", config.replace("jetstream { store_dir: STORE }", "")))
+    nodes = [env.server(*args)] if size == 1 else env.cluster(size, *args)
+    admin, worker, jobs = nodes[0].login("other"), nodes[-1].login("a"), 200
+    eventually(lambda: make(admin), 30)
+    publish(admin, "s.job", jobs)
+    inbox = worker.sub("work")
+    worker.flush()
+    consumer(admin, "S", "C", ack_wait=2 * SECOND, **({"deliver_subject": "work"} if pushed else {}))
+    if not pushed:
+        worker.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", str(2 * jobs), "work")
+    dropped, *done = inbox.take(jobs, 30)
+    for job in done:  # At this limit they take four seconds.
+        worker.pub("result", BODY)
+        worker.ack(job)
+    again = inbox.next(60)
+    assert sequences([again]) == sequences([dropped])
+    worker.double_ack(again, 30)
+    assert info(admin, "S", "C")["delivered"]["consumer_seq"] == jobs + 1
 
 
 @pytest.mark.parametrize("own", ["", "jetstream { store_dir: STORE, domain: edge }"], ids=["front", "leaf"])

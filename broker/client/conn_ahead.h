@@ -1,0 +1,30 @@
+/* conn_ahead.h - reads ahead of a client that a rate limit has paused.
+ *
+ * When a client closes, its kernel discards what it has not sent yet as soon as any byte is unread
+ * or arrives later, such as a PubAck. So the node takes a slowed client's input into memory, and
+ * parses it at the pace of the limit. If the socket closes first, the connection lives on with a
+ * socket that discards its output, until all its input is parsed. Thread: loop. */
+#pragma once
+
+#include "broker/client/outq.h"
+#include "store/base/env.h"
+
+struct conn;
+
+struct conn_ahead {
+    struct outq queue; /* Input that follows conn.rest. */
+    bool reading;      /* The socket's next bytes go to the queue. */
+    struct sock stand_in;
+    struct env_defer closed; /* Reports the end of `stand_in`. */
+    int rc;                  /* As the real socket has ended. */
+};
+
+/* Returns true if the socket's next bytes must go to the queue. */
+bool conn_ahead_wanted(const struct conn *c);
+/* As sock_events.room and sock_events.data, while that is so. */
+void *conn_ahead_room(struct conn *c, size_t *bytes);
+void conn_ahead_add(struct conn *c, size_t bytes);
+/* Returns true if the connection outlives its socket, which has just closed. */
+bool conn_ahead_outlives(struct conn *c, int rc);
+/* Ends such a connection, once it has parsed all its input. */
+void conn_ahead_finish(struct conn *c);

@@ -1,0 +1,208 @@
+"""Clients that stall or flood take a bounded amount of a node's memory, and JetStream waits for slow readers."""
+
+import contextlib
+import json
+import os
+import resource
+import socket
+
+import pytest
+
+import backups
+import natsraw
+from js_helpers import SECOND, consumer, info, make, sequences
+from servers import eventually
+
+MIB = 2**20
+BUDGET = 16 * MIB  # Twice the larger of memory_budget and max_pending is for connections.
+CONFIG = backups.ACCOUNTS + 'max_pending: 16MB\nwrite_deadline: "120s"\njetstream { memory_budget: 16MB }'
+COUNT, SIZE = 300, 100_000  # About twice max_pending.
+
+
+@pytest.fixture(autouse=True)
+def gannet(env):
+    env.only_gannet()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+
+
+def start(env, size=1, config=CONFIG):
+    args = ("-c", env.file("memory.conf", config))
+    nodes = [env.server(*args, start=False)] if size == 1 else env.cluster(size, *args, start=False)
+    for node in nodes:
+        node.monitored().start(wait=False)
+    return [node.wait_ready() for node in nodes]
+
+
+def stalled(node):
+    """Returns a client whose kernel buffers little."""
+    client = node.login("a", "a")
+    client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+    return client
+
+
+def pending(node):
+    return [one["pending_bytes"] for one in node.json("/connz?limit=2000")["connections"]]
+
+
+def filled(node, **config):
+    client = backups.login(node)
+    make(client, allow_direct=True, **config)
+    return client
+
+
+def pull(client, name, **ask):
+    sub = client.sub(client.new_inbox())
+    client.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", json.dumps({"batch": COUNT, **ask}), sub.subject)
+    return sub
+
+
+def push(client, **config):
+    sub = client.sub(client.new_inbox(), config.get("deliver_group"))
+    config = {"deliver_subject": sub.subject, **config}
+    client.pub("$JS.API.CONSUMER.CREATE.S", json.dumps({"stream_name": "S", "config": config}), "unheard")
+    return sub
+
+
+def direct(client):
+    sub = client.sub(client.new_inbox())
+    client.pub("$JS.API.DIRECT.GET.S", json.dumps({"seq": 1, "batch": COUNT, "max_bytes": 2**30}), sub.subject)
+    return sub
+
+
+READERS = {
+    "pull": lambda client: pull(client, "acked"),
+    "pull without acks": lambda client: pull(client, "unacked"),
+    "pull that does not wait": lambda client: pull(client, "acked", no_wait=True),
+    "local pull": lambda client: pull(client, "local"),
+    "push": lambda client: push(client, ack_policy="explicit", ack_wait=backups.HOUR_NS),
+    "push to a group": lambda client: push(client, ack_policy="none", deliver_group="g"),
+    "local push": lambda client: push(client, ack_policy="none", mem_storage=True, num_replicas=1),
+    "direct get": direct,
+}
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_jetstream_waits_for_a_stalled_reader_and_keeps_the_order(env, size):
+    nodes = start(env, size)
+    admin = filled(nodes[0])
+    backups.fill(admin, "s.a", COUNT, SIZE)
+    node = nodes[0] if size == 1 else next(node for node in nodes if node.meta()["leader"] != node.name)
+    for kind, read in READERS.items():
+        client = stalled(node)
+        consumer(client, "S", "acked", ack_wait=backups.HOUR_NS)
+        consumer(client, "S", "unacked", ack_policy="none")
+        local = {"name": "local", "ack_policy": "none", "mem_storage": True, "num_replicas": 1}
+        client.api("CONSUMER.CREATE.S.local", {"stream_name": "S", "config": {**local, "inactive_threshold": 60 * SECOND}})
+        sub = read(client)
+        eventually(lambda: max(pending(node)) > MIB, 30, f"output for the {kind}")
+        admin.js_pub("s.a")  # A round through the log, in which the node could have sent more.
+        assert max(pending(node)) < 3 * MIB, kind
+        got = sub.take(COUNT, 60)
+        order = [int(m.header("Nats-Sequence")) for m in got] if kind == "direct get" else sequences(got)
+        assert order == list(range(1, COUNT + 1)), kind
+        for name in ("acked", "unacked", "local"):
+            client.api(f"CONSUMER.DELETE.S.{name}", timeout=30)
+        client.close()
+    assert node.json("/varz")["slow_consumers"] == 0
+
+
+def test_a_stalled_worker_does_not_hold_up_the_others(env):
+    [node] = start(env)
+    admin = filled(node)
+    backups.fill(admin, "s.a", COUNT, SIZE)
+    consumer(admin, "S", "C", ack_wait=backups.HOUR_NS)
+    slow = stalled(node)
+    sub = pull(slow, "C")
+    eventually(lambda: max(pending(node)) > MIB, 30)
+    left = info(admin, "S", "C")["num_pending"]
+    assert left > COUNT // 2
+    others = sequences(admin.fetch("S", "C", COUNT // 2, timeout=60))
+    assert sorted(others + sequences(sub.take(COUNT // 2, 60))) == list(range(1, COUNT + 1))
+
+
+def test_a_delivery_that_waits_for_room_does_not_time_out(env):
+    [node] = start(env)
+    admin = filled(node)
+    backups.fill(admin, "s.a", COUNT, SIZE)
+    consumer(admin, "S", "C", ack_wait=2 * SECOND, max_deliver=1)
+    given_up = admin.sub("$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.>")
+    admin.flush()
+    sub = pull(stalled(node), "C")
+    given_up.next(30)  # The messages that were sent do time out.
+    consumer(admin, "S", "later", ack_wait=2 * SECOND, headers_only=True, max_ack_pending=1)
+    assert len(admin.fetch("S", "later", 2, timeout=30)) == 2
+    assert sequences(sub.take(COUNT, 60)) == list(range(1, COUNT + 1))
+
+
+def stall_pulling(admin, clients):
+    backups.fill(admin, "s.a", 100, SIZE)
+    for number, client in enumerate(clients):
+        consumer(admin, "S", f"c{number}")
+        pull(client, f"c{number}")
+
+
+def stall_subscribing(admin, clients):
+    for client in clients:
+        client.sub("news")
+        client.flush()
+    for _ in range(2000):
+        admin.pub("news", bytes(4000))
+    admin.flush(120)
+
+
+def send_unblocked(clients, data):
+    for client in clients:
+        client.sock.setblocking(False)
+        with contextlib.suppress(OSError):
+            client.sock.send(data)
+
+
+def stall_sending(_, clients):
+    send_unblocked(clients, b"PUB s.a 1000000\r\n" + os.urandom(900_000))
+
+
+def flood(_, clients):
+    send_unblocked(clients, b"PUB s.a unread 1000\r\n%s\r\n" % os.urandom(1000) * 900)
+
+
+@pytest.mark.parametrize("misbehave", [stall_pulling, stall_subscribing, stall_sending, flood])
+def test_many_clients_of_one_account_stay_within_its_share(env, misbehave):
+    [node] = start(env)
+    admin, other = filled(node, max_bytes=32 * MIB), backups.login(node, "b")
+    make(other)
+    consumer(other, "S", "C")
+    clients = [stalled(node) for _ in range(200)]
+    misbehave(admin, clients)
+    used = eventually(lambda: (bytes_ := node.metric("nats_gannet_connection_memory_bytes")) > MIB and bytes_, 30)
+    for _ in range(10):
+        other.js_pub("s.a", bytes(500_000), timeout=30)
+        assert len(other.fetch("S", "C", 1, timeout=30)) == 1
+        used = max(used, node.metric("nats_gannet_connection_memory_bytes"))
+    assert used < 2 * BUDGET
+    assert (node.json("/varz")["slow_consumers"] != 0) == (misbehave is stall_subscribing)
+
+
+def test_a_payload_that_many_subscribers_share_counts_once(env):
+    [node] = start(env)
+    clients = [stalled(node) for _ in range(20)]
+    subs = [client.sub("news") for client in clients]
+    for client in clients:
+        client.flush()
+    publisher = backups.login(node)
+    for _ in range(10):
+        publisher.pub("news", bytes(1_000_000))
+    publisher.flush(60)
+    assert sum(pending(node)) > 2 * BUDGET
+    assert [len(sub.take(10, 60)) for sub in subs] == [10] * len(subs)
+
+
+def test_stalled_senders_make_way_for_a_large_message(env):
+    [node] = start(env, config=CONFIG.replace("120s", "1s"))
+    admin = filled(node)
+    clients = [stalled(node) for _ in range(12)]
+    stall_sending(admin, clients)
+    eventually(lambda: node.metric("nats_gannet_connection_memory_bytes") > 7 * MIB, 30)
+    assert admin.js_pub("s.a", bytes(1_000_000), timeout=60)["seq"] == 1
+    with pytest.raises(natsraw.Closed):
+        for client in clients:
+            client.wait(lambda: False, 30, "end")
