@@ -1,6 +1,7 @@
 /* broker.c - wires listener, router, engine, peers' interest and monitoring; lame duck. */
 #include "broker/broker.h"
 
+#include "broker/auth/leaf_exposure.h"
 #include "broker/auth/resolver/resolver.h"
 #include "broker/broker_impl.h"
 #include "broker/client/conn.h"
@@ -311,6 +312,7 @@ int broker_listen(struct broker *b)
     if (rc == 0) rc = strangers_open(&b->strangers, b->o);
     if (rc == 0) rc = leaf_open(b->leaf);
     if (rc != 0) return rc;
+    leaf_exposure_log(b->o);
     b->monitor.ws_port = b->listener->ws_port;
     b->monitor.leafnode_port = leaf_port(b->leaf);
     urls_renew(&b->urls);
@@ -389,6 +391,7 @@ void broker_reload(struct broker *b)
     apply_imports(b);
     urls_renew(&b->urls);
     leaf_reload(b->leaf);
+    leaf_exposure_log(b->o);
     front_reload(b->front);
     listener_reload(b->listener);
     peers_report_counts(&b->peers);

@@ -2,6 +2,7 @@
 #include "broker/monitor/status/survey.h"
 
 #include "broker/auth/backup_right.h"
+#include "broker/auth/leaf_exposure.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/monitor/monitor.h"
 
@@ -93,6 +94,11 @@ void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
     if (backup_right_unrestricted(m->o)) {
         findings_add(&s->findings, CONDITION_BACKUP_UNRESTRICTED, "%s has no backup_users.",
                      r->self->name);
+    }
+    const char *lack = leaf_exposure(m->o);
+    if (lack != NULL) {
+        findings_add(&s->findings, CONDITION_LEAF_PORT_EXPOSED, "The leaf port of %s %s.",
+                     r->self->name, lack);
     }
     if (backup_possible(m->o)) {
         checks_backup(&s->findings, r->self->figures, s->oldest_stream_ns, s->moment.now_ns);

@@ -2,6 +2,7 @@
 
 import pytest
 
+import certs
 import fronts
 import leaves
 from js_helpers import make
@@ -40,3 +41,30 @@ def test_a_deny_of_a_front_s_own_user_covers_both_spellings(env, denied):
         client.pub(subject)
     assert client.js_pub("s")["seq"] == 1 and len(client.errors) == 2
     assert owner.api("STREAM.NAMES")["streams"] == ["S"]
+
+
+OWN_USER = "authorization { user: edge, password: p }"
+
+
+@pytest.mark.parametrize(
+    ("clients", "links", "lack"),
+    [
+        ("tls { FILES, verify: true }", "", "demands no certificate"),
+        ("tls { FILES, verify: true }", "tls { FILES }", "demands no certificate"),
+        ("tls { FILES, verify: true }", "tls { FILES, verify: true }", None),
+        ("tls { FILES, verify: true }", "tls { FILES }\n" + OWN_USER, None),
+        ("tls { FILES }", OWN_USER, "has no TLS"),
+        ("", "", "admits other hosts without a login"),
+        ("", OWN_USER, None),
+    ],
+)
+def test_a_leaf_port_that_is_less_protected_than_the_client_port_is_reported(env, clients, links, lack):
+    env.only_gannet()
+    authority = certs.Authority(env.folder)
+    cert, key = authority.make("hub")
+    text = f"{clients}\nleafnodes {{ listen: 0.0.0.0:{free_port()}\n{links} }}"
+    node = env.server(start=False)
+    node.configure(text.replace("FILES", f'cert_file: "{cert}", key_file: "{key}", ca_file: "{authority.ca}"'))
+    node.start().wait_log("Server is ready")
+    assert ("leaf_port_exposed" in node.conditions()) == ("LEAF-EXPOSED" in node.log()) == bool(lack)
+    assert not lack or f"The leafnode port {lack}" in node.log()

@@ -225,8 +225,17 @@ groups:
           severity: warning
         annotations:
           summary: "Any system user can read all data"
-          description: "The system account has several users, and each may make a backup or receive the files of another user's backup. `gannet doctor` and the status page give the details."
+          description: "The system account has several users, and each may make a backup or receive the data of another user's restore. `gannet doctor` and the status page give the details."
           action: "Name the users that may back up and restore in `backup_users`, on all nodes."
+      - alert: GannetLeafPortExposed
+        expr: max by (job, namespace) (nats_gannet_condition{condition="leaf_port_exposed"}) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leaf port is less protected than the client port"
+          description: "A leaf node or a front needs no certificate, no TLS or no login where a client does. Its link can do all that a client can. `gannet doctor` and the status page give the details."
+          action: "Give `leafnodes` the `tls` block of the client port, or users of its own in `leafnodes.authorization`."
       - alert: GannetUnencryptedData
         expr: max by (job, namespace) (nats_gannet_condition{condition="unencrypted_data"}) > 0
         for: 1h
