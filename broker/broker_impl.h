@@ -5,6 +5,7 @@
 #include "broker/client/strangers.h"
 #include "broker/core/trace.h"
 #include "broker/cut_off.h"
+#include "broker/front_stop.h"
 #include "broker/lame_duck.h"
 #include "broker/monitor/monitor.h"
 #include "broker/peers/peers.h"
@@ -30,6 +31,7 @@ struct broker {
     struct sys *sys;
     struct urls urls;
     struct lame_duck lame_duck;
+    struct front_stop front_stop;
     /* stop */
     struct env_defer closed;
     struct cut_off cut_off;

@@ -126,5 +126,13 @@ void broker_close(struct broker *b, void (*done)(void *ctx), void *ctx)
     leaf_stop(b->leaf);
     cut_off_stop(&b->cut_off);
     lame_duck_stop(&b->lame_duck);
-    close_next_port(b);
+    if (front_figures(b->front).served == 0) {
+        close_next_port(b);
+        return;
+    }
+    listener_shut(b->listener);
+    ws_shut(b->ws);
+    b->front_stop = (struct front_stop){
+        .listener = b->listener, .front = b->front, .done = close_next_port, .ctx = b};
+    front_stop_start(&b->front_stop);
 }

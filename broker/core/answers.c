@@ -105,6 +105,14 @@ void answers_keep_unheard(struct answers *a)
     router_on_unheard(a->router, on_unheard, a);
 }
 
+void answers_each(const struct answers *a,
+                  void (*each)(void *ctx, const struct message *m),
+                  void *ctx)
+{
+    LIST_FOREACH (const struct waiting_answer, w, &a->waiting, node)
+        each(ctx, &w->message);
+}
+
 void answers_expire(struct answers *a, struct mono now)
 {
     LIST_FOREACH_SAFE (struct waiting_answer, w, &a->waiting, node) {

@@ -27,6 +27,10 @@ void answers_init(struct answers *a, struct router *router, node_id node);
 void answers_send(struct answers *a, const struct message *m, struct mono until);
 /* Keeps from now on each answer to an inbox (router_for_inbox) that no subscriber takes. */
 void answers_keep_unheard(struct answers *a);
+/* Shows the answers that wait, the oldest first. `each` must not publish. */
+void answers_each(const struct answers *a,
+                  void (*each)(void *ctx, const struct message *m),
+                  void *ctx);
 /* Drops the answers whose time has come. */
 void answers_expire(struct answers *a, struct mono now);
 /* Drops all answers and keeps no more. Harmless before answers_init. */

@@ -194,6 +194,13 @@ void front_free(struct front *f)
     free(f);
 }
 
+void front_park(struct front *f, const struct message *answer)
+{
+    struct front_session *s = session_find(f, answer->account);
+    if (s != NULL && !s->plain)
+        front_queue_add(&s->queue, &(struct leaf_message){.m = *answer}, FRONT_PARK);
+}
+
 void front_observe(struct front *f, const struct front_observer *observer)
 {
     CHECK(f->hub != NULL);

@@ -63,6 +63,8 @@ struct front *front_new(const struct front_parts *parts);
 void front_free(struct front *f);
 /* Ends the sessions of remotes that a reload has removed. Call it after leaf_reload. */
 void front_reload(struct front *f);
+/* On a front: leaves an answer with the hub, which sends it when its inbox has a subscriber. */
+void front_park(struct front *f, const struct message *answer);
 /* On a node with JetStream: sets the one observer, which is copied. */
 void front_observe(struct front *f, const struct front_observer *observer);
 /* Returns for how long this node has heard nothing of a front (recall.h), which writes on each link

@@ -515,6 +515,8 @@ struct front_hub *front_hub_new(const struct front_parts *parts)
     list_init(&hub->links);
     list_init(&hub->unturned);
     env_timer_init(e->o.env, &hub->timer, read_start);
+    env_timer_init(e->o.env, &hub->unpark, front_hub_requests_unpark);
+    answers_init(&hub->parked, e->o.router, 0);
     scheduler_task_init(e->o.env, &hub->admitting, front_channels_admit_step);
     scheduler_task_init(e->o.env, &hub->starting, start_step);
     e->epoch_ended = on_epoch_ended;
@@ -528,6 +530,8 @@ void front_hub_free(struct front_hub *hub)
     hub->engine->epoch_ended = NULL;
     env_timer_stop(&hub->timer);
     list_remove(&hub->turn.node);
+    env_timer_stop(&hub->unpark);
+    answers_close(&hub->parked);
     scheduler_task_close(&hub->admitting);
     scheduler_task_close(&hub->starting);
     map_free(&hub->by_session);

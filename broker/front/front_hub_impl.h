@@ -1,6 +1,7 @@
 /* front_hub_impl.h - what the files of a hub node's side share. */
 #pragma once
 
+#include "broker/core/answers.h"
 #include "broker/front/front_backlog.h"
 #include "broker/front/front_hub.h"
 #include "broker/js/common/runtime.h"
@@ -14,6 +15,8 @@ struct front_hub {
     struct map by_session; /* The newest link of each session. */
     struct map by_holder;  /* The newest link of each front of version 2, also in standby. */
     struct front_observer observer;
+    struct answers parked; /* Of fronts that have stopped (broker/front_stop.h). */
+    struct env_timer unpark;
     struct scheduler_task admitting; /* front_channel.in_ready */
     struct scheduler_task starting;  /* hub_link.in_starting */
     struct env_timer timer;
@@ -60,6 +63,8 @@ struct hub_link {
 };
 
 /* ---- front_hub_requests.c ---- */
+/* The callback of front_hub.unpark. */
+void front_hub_requests_unpark(struct env_timer *t);
 /* Takes a word about requests or channels. Returns false if it is invalid. */
 bool front_hub_requests_word(struct hub_link *h, struct text word, struct reader *r);
 /* As leaf_link_hooks.incoming, and as front_channels.admit. */

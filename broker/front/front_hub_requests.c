@@ -1,6 +1,11 @@
 /* front_hub_requests.c - a hub node numbers a front's requests, and routes each as a message of
  * its channel. */
+#include "broker/account/subject.h"
+#include "broker/core/sender.h"
 #include "broker/front/front_hub_impl.h"
+
+#define PARK_NS (10 * NS_PER_S) /* Twice the request timeout of the client libraries. */
+#define PARKED_BYTES_MAX MIB(64)
 
 static bool take_next(struct hub_link *h, struct reader *r)
 {
@@ -62,17 +67,47 @@ void front_hub_requests_admit(struct leaf_link *link, const struct leaf_message 
         answer_for_stream(link->extension, &lm->m, &kept);
 }
 
+void front_hub_requests_unpark(struct env_timer *t)
+{
+    struct front_hub *hub = CONTAINER_OF(t, struct front_hub, unpark);
+    answers_expire(&hub->parked, env_mono(hub->engine->o.env));
+    if (hub->parked.bytes != 0) env_timer_start(t, NS_PER_S);
+}
+
+/* Keeps an answer that the front could also have published at once. */
+static void park(struct hub_link *h, const struct message *m)
+{
+    struct front_hub *hub = h->hub;
+    const struct conn *c = h->link->conn;
+    const struct message answer = {.account = c->account,
+                                   .subject = m->subject,
+                                   .header = m->header,
+                                   .body = m->body,
+                                   .answer = true};
+    if (!router_for_inbox(&answer) || !subject_valid_literal(m->subject)) return;
+    if (m->subject.bytes > LIMIT_SUBJECT_BYTES || hub->parked.bytes > PARKED_BYTES_MAX) return;
+    if (m->header.bytes + m->body.bytes > c->limits.payload_bytes) return;
+    if (!permissions_publish(c->sender->rights, m->subject)) return;
+    if (hub->parked.bytes == 0) env_timer_start(&hub->unpark, PARK_NS);
+    answers_send(&hub->parked, &answer, (struct mono){env_mono(hub->engine->o.env).ns + PARK_NS});
+}
+
 void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_message *lm)
 {
     struct hub_link *h = link->extension;
     struct leaf_message routed = *lm;
+    bool parks = (h->next_flags & FRONT_PARK) != 0;
     if ((h->next_flags & FRONT_ANY_GROUP) != 0) routed.groups = ROUTER_ANY_GROUP;
     routed.m.request = next_request(h);
     if (routed.m.request == NULL) {
         leaf_link_end(link, CLOSE_PROTOCOL, "the front sent a request outside its window");
         return;
     }
-    front_channels_receive(front_channels_get(&h->channels, h->from), &routed);
+    if (parks) {
+        park(h, &lm->m);
+    } else {
+        front_channels_receive(front_channels_get(&h->channels, h->from), &routed);
+    }
     front_request_release(routed.m.request);
 }
 

@@ -1,10 +1,11 @@
 """A hub with leaf ports, fronts for it, and connections between them that a test can silence."""
 
 import contextlib
+import itertools
 import socket
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import runner
@@ -12,9 +13,13 @@ from servers import WAIT_S, Cluster, Node, eventually, free_port
 
 
 class Cable:
-    """Passes TCP connections on to a port. While a direction is silent, its bytes wait."""
+    """Passes TCP connections on to a port. While a direction is silent, its bytes wait.
 
-    def __init__(self, target: int) -> None:
+    With `targets` it is a load balancer: each connection goes to the next of those ports."""
+
+    def __init__(self, target: int, targets: Iterator[int] | None = None) -> None:
+        self.targets = targets or itertools.repeat(target)
+        self.sockets: set[socket.socket] = set()
         self.target, self.port = target, free_port()
         self.to_hub, self.to_front = threading.Event(), threading.Event()
         self.pause = 0.0  # After each 16 KiB, in seconds.
@@ -26,6 +31,13 @@ class Cable:
         self.to_hub.set()
         self.to_front.set()
 
+    def cut(self) -> None:
+        """Ends the open connections, and loses the bytes that wait."""
+        for each in list(self.sockets):
+            with contextlib.suppress(OSError):
+                each.shutdown(socket.SHUT_RDWR)
+        self.mend()
+
     def accept(self) -> None:
         with contextlib.suppress(OSError):
             while True:
@@ -33,11 +45,13 @@ class Cable:
                 threading.Thread(target=self.serve, args=(near,), daemon=True).start()
 
     def serve(self, near: socket.socket) -> None:
-        with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", self.target)) as far:
+        with contextlib.suppress(OSError), near, socket.create_connection(("127.0.0.1", next(self.targets))) as far:
+            self.sockets |= {near, far}
             back = threading.Thread(target=self.copy, args=(far, near, self.to_front), daemon=True)
             back.start()
             self.copy(near, far, self.to_hub)
             back.join()
+            self.sockets -= {near, far}
 
     def copy(self, source: socket.socket, sink: socket.socket, passes: threading.Event) -> None:
         sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -187,5 +187,6 @@ void front_request_tie(struct front_request *r,
 {
     if (r == NULL || front_request_ended(r) || list_linked(&tie->node)) return;
     tie->cut = cut;
+    tie->holder = r->epoch->holder;
     list_push_back(&r->epoch->ties, &tie->node);
 }

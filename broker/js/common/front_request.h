@@ -23,6 +23,7 @@ struct front_progress {
 struct front_tie {
     struct list_node node;
     void (*cut)(struct front_tie *tie);
+    uint64_t holder; /* That of the epoch. */
 };
 
 struct front_epoch;

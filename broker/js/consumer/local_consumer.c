@@ -132,7 +132,9 @@ struct js_consumer *local_consumer_new(struct js_stream *js, struct consumer_con
 
 static void local_consumer_cut(struct front_tie *tie)
 {
-    local_consumer_delete(CONTAINER_OF(tie, struct js_consumer, tie));
+    struct js_consumer *jc = CONTAINER_OF(tie, struct js_consumer, tie);
+    if (ordered_is(&jc->consumer->config)) ordered_orphan(jc, tie->holder);
+    local_consumer_delete(jc);
 }
 
 void local_consumer_tie(struct js_consumer *jc, struct front_request *request)

@@ -17,7 +17,7 @@
 #define ORDERED_GONE_NS (60 * NS_PER_S) /* by then a client that comes has missed them */
 #define ORDERED_BREAK_NS (2 * NS_PER_S) /* a link that broke is up again, and the consumer went on */
 
-/* A peer's. */
+/* A peer's, or one of this node whose front has left. */
 struct ordered {
     struct list_node node;
     node_id from;
@@ -25,6 +25,9 @@ struct ordered {
     struct mono gone; /* since when; 0: it is there */
     struct account *account;
     struct text inbox; /* Stored after the struct. */
+    struct engine *engine; /* Only for one of this node, like the following. */
+    uint64_t holder;
+    struct router_watch watch;
 };
 
 /* ---- ours ---- */
@@ -53,8 +56,41 @@ static void ordered_tell(struct engine *e)
 
 static void ordered_forget(struct ordered *o)
 {
+    if (o->engine != NULL) router_unwatch(o->engine->o.router, &o->watch);
     list_remove(&o->node);
     free(o);
+}
+
+static void orphan_watched(struct router_watch *w)
+{
+    struct ordered *o = CONTAINER_OF(w, struct ordered, watch);
+    struct engine *e = o->engine;
+    const struct text none = {0};
+    struct router_node first;
+    if (router_bound(e->o.router, o->account, o->inbox, none, &first, 1) == 0) return;
+    struct router_member client = {.node = first.node};
+    router_find_member(e->o.router, o->account, o->inbox, none, &client);
+    if (client.holder == 0 || client.holder != o->holder)
+        (void)engine_send(e, o->account, o->inbox, ORDERED_GAP, none, none);
+    ordered_forget(o);
+}
+
+void ordered_orphan(struct js_consumer *jc, uint64_t holder)
+{
+    struct engine *e = jc->engine;
+    struct text inbox = jc->consumer->config.deliver_subject;
+    struct ordered *o = check_alloc(sizeof *o + inbox.bytes);
+    inbox.at = memcpy(o + 1, inbox.at, inbox.bytes);
+    *o = (struct ordered){.from = e->o.self,
+                          .gone = env_mono(e->o.env),
+                          .account = jc->stream->account,
+                          .inbox = inbox,
+                          .engine = e,
+                          .holder = holder,
+                          .watch = {.account = jc->stream->account, .subject = inbox, .changed = orphan_watched}};
+    list_push_back(&e->ordered, &o->node);
+    router_watch(e->o.router, &o->watch);
+    router_touch(e->o.router, o->account, inbox);
 }
 
 void ordered_take(struct engine *e, node_id from, struct reader *r)
@@ -99,10 +135,10 @@ void ordered_tick(struct engine *e)
     if (e->ordered_changed) ordered_tell(e);
     e->ordered_changed = false;
     LIST_FOREACH_SAFE (struct ordered, o, &e->ordered, node) {
-        if (ordered_lives(e, o)) continue;
+        if (o->engine == NULL && ordered_lives(e, o)) continue;
         if (o->gone.ns == 0) o->gone = now;
         if (o->boots != 0 && now.ns - o->gone.ns < ORDERED_BREAK_NS) continue;
-        bool here = ordered_here(e, o);
+        bool here = o->engine == NULL && ordered_here(e, o);
         if (here)
             (void)engine_send(e, o->account, o->inbox, ORDERED_GAP, (struct text){0},
                               (struct text){0});

@@ -1,0 +1,26 @@
+/* front_stop.h - stops a front so that the front that is started in its place fails no request.
+ *
+ * Client libraries do not repeat a request that was in flight when the connection closed. So the
+ * front withholds the answers, which brings the callers to a wait, and closes its clients when the
+ * hub has completed their requests. It then leaves the answers with the hub, which sends each one
+ * when its client has subscribed again. Thread: loop. */
+#pragma once
+
+#include "broker/client/listener.h"
+#include "broker/core/answers.h"
+
+struct front;
+
+struct front_stop {
+    struct listener *listener;
+    struct front *front;
+    void (*done)(void *ctx);
+    void *ctx;
+    struct env_timer timer;
+    struct mono began; /* Of the present step. */
+    struct answers withheld;
+};
+
+/* The caller has set the fields above the timer, and accepts no more clients. `done` is called
+ * later, within five seconds. */
+void front_stop_start(struct front_stop *s);
