@@ -269,6 +269,31 @@ def test_a_restore_brings_the_accounts_before_the_streams(env, op):
     assert "needs the resolver `full`" in tool(op.start(env, 1, "MEMORY")[0], "restore", status=1)
 
 
+@pytest.mark.parametrize("known", [False, True])
+def test_a_restore_keeps_a_deleted_account_out(env, op, known):
+    source, admin, issued = op.start(env, 1)[0], nkeys.Key("U"), int(time.time()) - 10
+    for account in (op.a, op.b):
+        op.push(source, account, issued=issued)
+        op.login(source, account).api("STREAM.CREATE.S", {"name": "S"})
+    op.delete(source, op.b)
+    creds = env.file("admin.creds", nkeys.creds(admin, nkeys.user(op.system, admin)))
+
+    def tool(node, *words):
+        login = ("--server", f"nats://127.0.0.1:{node.port}", "--creds", creds)
+        return backups.tool(env, *words, "--dir", env.folder + "/backup", *login)
+
+    tool(source, "backup")
+    target = op.start(env, 1)[0]
+    if known:
+        op.push(target, op.b, issued=issued)
+    assert "its 1 streams are left out" in tool(target, "restore")
+    assert op.login(target, op.a).api("STREAM.INFO.S")
+    assert attempt(op, target, op.b) == "refused"
+    op.push(target, op.b)
+    tool(target, "restore", "--account", op.b.public)
+    assert op.login(target, op.b).api("STREAM.INFO.S")
+
+
 def test_pushes_wait_for_the_upgrade_of_a_release(env, op, release):
     nodes = Cluster(env.server(name=f"n{i}", start=False, binary=release.binary) for i in range(3))
     op.account(op.a, limits={"mem_storage": -1, "disk_storage": -1})
