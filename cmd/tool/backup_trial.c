@@ -97,8 +97,11 @@ static int try_records(void *ctx)
 
 static int try_stream(struct trial *t, struct stream *s, struct progress *progress)
 {
-    struct backup_sink sink = {
-        .out = &t->records, .flush = try_records, .ctx = t, .parts = true, .progress = progress};
+    struct backup_sink sink = {.out = &t->records,
+                               .flush = try_records,
+                               .ctx = t,
+                               .level = LEVEL_NEWEST,
+                               .progress = progress};
     struct writer config = backup_view_config(s);
     struct command_restore c = {
         .step = RESTORE_BEGIN, .account = s->account, .config = writer_all(&config)};

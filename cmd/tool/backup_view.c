@@ -188,7 +188,7 @@ static int put_messages(struct stream *s, struct backup_sink *sink)
 
 static int put_consumer(const struct consumer *c, struct backup_sink *sink)
 {
-    if (!sink->parts) {
+    if (sink->level < LEVEL_RESTORE_AS_STORED) {
         backup_put_consumer(sink->out, c);
         return sink->flush(sink->ctx);
     }
@@ -209,6 +209,7 @@ int backup_view_records(struct stream *s, struct backup_sink *sink)
     }
     if (rc != 0) return rc;
     backup_put_stream(sink->out, s);
+    if (sink->level >= LEVEL_SOURCE_HISTORY) backup_put_histories(sink->out, s);
     return sink->flush(sink->ctx);
 }
 

@@ -26,7 +26,7 @@ struct backup_sink {
     struct writer *out;
     int (*flush)(void *ctx); /* Is called after each record, and may empty `out`. */
     void *ctx;
-    bool parts; /* The receiver knows BACKUP_PENDING. */
+    uint64_t level; /* The receiver's feature level. */
     struct progress *progress;
     uint64_t messages; /* The number written so far. */
 };

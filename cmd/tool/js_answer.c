@@ -13,7 +13,7 @@ static const struct json_in_field state_rows[] = {
     JSON_IN(js_answer_state, messages, U64),  JSON_IN(js_answer_state, bytes, U64),
     JSON_IN(js_answer_state, first_seq, U64), JSON_IN(js_answer_state, first_ts, TIME),
     JSON_IN(js_answer_state, last_seq, U64),  JSON_IN(js_answer_state, num_deleted, U64),
-    JSON_IN(js_answer_state, deleted, I64S),
+    JSON_IN(js_answer_state, deleted, I64S),  JSON_IN(js_answer_state, last_ts, TIME),
 };
 const struct json_in_table js_answer_state_table = JSON_IN_TABLE(js_answer_state, state_rows);
 

@@ -10,7 +10,7 @@ struct js_answer_error {
 };
 struct js_answer_state {
     uint64_t messages, bytes, first_seq, last_seq, num_deleted;
-    int64_t first_ts;
+    int64_t first_ts, last_ts;
     struct json_in_list deleted; /* int64_t */
 };
 /* The answer to a request about a stream or one of its messages. A missing member is NULL. */

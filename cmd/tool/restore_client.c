@@ -19,11 +19,12 @@
 
 struct restore_answer {
     struct text deliver_subject, error;
-    uint64_t last_seq;
+    uint64_t last_seq, gannet_level;
 };
 static const struct json_in_field answer_rows[] = {
     JSON_IN(restore_answer, deliver_subject, TEXT),
     JSON_IN(restore_answer, last_seq, U64),
+    JSON_IN(restore_answer, gannet_level, U64),
     JSON_IN(restore_answer, error, RAW),
 };
 static const struct json_in_table answer_table = JSON_IN_TABLE(restore_answer, answer_rows);
@@ -55,6 +56,7 @@ int restore_client_begin(struct restore_client *r,
     }
     r->refusal = a.error;
     r->last_seq = a.last_seq;
+    r->level = a.gannet_level;
     r->chunks = a.deliver_subject;
     (void)snprintf(reply, sizeof reply, "%s.chunk.*", to->inbox);
     tool_client_subscribe(to, reply, CHUNKS_SID);

@@ -13,6 +13,7 @@ struct restore_client {
     struct text refusal;  /* The JSON of the error, if the server has refused to begin. */
     bool begun;           /* the stream of frames */
     uint64_t last_seq;    /* What the server has from an earlier attempt. */
+    uint64_t level;       /* The server's feature level; 0 before version 0.4.0. */
     unsigned unanswered;
     int64_t sent_ms; /* when the last chunk went */
     struct arena answers;

@@ -257,7 +257,7 @@ static int send_records(struct job *j, struct stream *s)
     struct backup_sink sink = {.out = &r->out,
                                .flush = flush_records,
                                .ctx = r,
-                               .parts = j->level >= LEVEL_RESTORE_AS_STORED,
+                               .level = j->level,
                                .progress = &j->progress};
     int rc = backup_view_records(s, &sink);
     if (rc != 0) return rc;

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 from collections.abc import Iterable
 from typing import Any
 
@@ -18,6 +19,7 @@ class Wire:
 
     def __init__(self, target: int) -> None:
         self.target, self.port, self.whole = target, free_port(), True
+        self.bytes_per_second = float("inf")
         self.sockets: list[socket.socket] = []
         self.listener = socket.create_server(("127.0.0.1", self.port))
         threading.Thread(target=self._accept, daemon=True).start()
@@ -34,10 +36,10 @@ class Wire:
                 for pair in (near, far), (far, near):
                     threading.Thread(target=self._pass, args=pair, daemon=True).start()
 
-    @staticmethod
-    def _pass(source: socket.socket, sink: socket.socket) -> None:
+    def _pass(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
+                time.sleep(len(data) / self.bytes_per_second)
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

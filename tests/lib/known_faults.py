@@ -21,9 +21,6 @@ FAULTS: dict[str, list[str]] = {
     "A TTL such as .02m expires in a stream, but not in its mirror.": [
         "test_a_set_up_that_once_failed_holds[ttl_in_a_mirror]",
     ],
-    "A source stores its messages again after its filter is widened.": [
-        "test_a_set_up_that_once_failed_holds[source_filter_widened]",
-    ],
 }
 
 

@@ -299,7 +299,8 @@ consumer_decode(struct api_call *c, const struct consumer_body *b, struct consum
     if (code != 0) return code;
     struct text name = consumer_name(c, config);
     if (json_in_is_utf8(name)) config->name = arena_text(&config->decoded.arena, name);
-    if (config->sourcing) sourcing_prepare(c, config);
+    if (config->sourcing) code = sourcing_prepare(c, config);
+    if (code != 0) return code;
     consumer_keep_durable(c, b, config);
     bool asks_pending = config->max_ack_pending != 0;
     if (consumer_config_complete(config, &c->stream->config, &error) == 0 &&
@@ -327,7 +328,7 @@ int api_consumer_create(struct api_call *c)
     if (code == 0) code = consumer_filter_mismatch(c, &config);
     if (code == 0) code = consumer_create(c, &b, &config);
     consumer_config_free(&config);
-    return code;
+    return code == SOURCING_LATER ? 0 : code;
 }
 
 /* ---- info, delete ---- */

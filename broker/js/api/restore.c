@@ -566,6 +566,7 @@ static int restore_open(struct api_call *c, const struct stream *stream)
     restore_await_chunk(r);
     struct json_out *j = api_begin(c);
     json_out_string(j, "deliver_subject", r->subject);
+    json_out_u64(j, "gannet_level", state_level(e->o.state));
     if (r->resumable) json_out_u64(j, "last_seq", stream_counts(stream).last);
     return api_end(c);
 }

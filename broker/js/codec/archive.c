@@ -13,6 +13,7 @@
 #include "store/state/stream/backup.h"
 
 #define STATE_NAME "state.json"
+#define CREATED_NAME "gannet_created" /* The stream's identity. Other servers ignore it. */
 #define CONSUMER_PREFIX "consumers/"
 #define ENTRY_HEAD_BYTES_MAX 50 /* Five varints. */
 #define STATE_BYTES_MAX MIB(16)
@@ -33,10 +34,9 @@ void archive_put_message(struct writer *w, const struct store_msg *m)
     writer_put(w, m->body.at, m->body.bytes);
 }
 
-void archive_put_state(const struct stream *s, uint64_t consumers, struct json_out *j)
+static void put_counts(const struct stream *s, uint64_t consumers, struct json_out *j)
 {
     struct store_counts n = stream_counts(s);
-    json_out_object(j, NULL);
     json_out_u64(j, "messages", n.msgs);
     json_out_u64(j, "bytes", n.bytes);
     json_out_u64(j, "first_seq", n.last == 0 ? 0 : n.first);
@@ -46,6 +46,12 @@ void archive_put_state(const struct stream *s, uint64_t consumers, struct json_o
     json_out_u64(j, "num_subjects", n.subjects);
     json_out_u64(j, "num_deleted", n.last + 1 - n.first - n.msgs);
     json_out_u64(j, "consumer_count", consumers);
+}
+
+void archive_put_state(const struct stream *s, uint64_t consumers, struct json_out *j)
+{
+    json_out_object(j, NULL);
+    put_counts(s, consumers, j);
     json_out_object_end(j);
 }
 
@@ -55,7 +61,10 @@ void archive_put_start(struct writer *w, const struct stream *s, bool consumers,
     struct json_out j;
     writer_put(w, ARCHIVE_HEAD, ARCHIVE_HEAD_BYTES);
     json_out_new(&j);
-    archive_put_state(s, consumers ? s->consumers.count : 0, &j);
+    json_out_object(&j, NULL);
+    json_out_i64(&j, CREATED_NAME, s->created_ns);
+    put_counts(s, consumers ? s->consumers.count : 0, &j);
+    json_out_object_end(&j);
     entry.body = json_out_all(&j);
     archive_put_message(w, &entry);
     json_out_free(&j);
@@ -124,9 +133,11 @@ static int take_entry(struct text *in, uint64_t json_bytes_max, struct store_msg
     return 0;
 }
 
-/* Two numbers are needed. Parsing all of the JSON could take many times its size in memory. */
-static int read_state(struct archive_reader *a, const struct store_msg *entry)
+/* Three numbers are needed. Parsing all of the JSON could take many times its size in memory. */
+static int
+read_state(struct archive_reader *a, const struct store_msg *entry, struct writer *records)
 {
+    uint64_t created_ns = 0;
     struct json_members members = json_members_of(entry->body);
     struct json_member m;
     bool sound = true;
@@ -134,10 +145,13 @@ static int read_state(struct archive_reader *a, const struct store_msg *entry)
         return refuse(a, "the archive does not start with " STATE_NAME);
     while (sound && json_members_next(&members, &m)) {
         if (text_equal(m.name, TEXT("last_seq"))) sound = text_to_u64(m.value, &a->last);
+        if (text_equal(m.name, TEXT(CREATED_NAME))) sound = text_to_u64(m.value, &created_ns);
         if (text_equal(m.name, TEXT("consumer_count")))
             sound = text_to_u64(m.value, &a->consumers_left);
     }
     if (!sound || !members.ended) return refuse(a, STATE_NAME " is malformed");
+    if (created_ns != 0 && a->level >= LEVEL_SOURCE_HISTORY)
+        backup_put_created(records, (int64_t)created_ns);
     a->started = true;
     a->time_ns = 1;
     return 0;
@@ -156,7 +170,7 @@ static int read_consumer(struct archive_reader *a, const struct store_msg *entry
 
 static int read_entry(struct archive_reader *a, struct store_msg *entry, struct writer *records)
 {
-    if (!a->started) return read_state(a, entry);
+    if (!a->started) return read_state(a, entry, records);
     if (a->consumers_left != 0) return read_consumer(a, entry);
     if (entry->seq != 0) {
         /* The source's clock may have gone back, but the times of a stream here never do. */

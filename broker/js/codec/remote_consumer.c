@@ -1,6 +1,11 @@
 /* remote_consumer.c - see remote_consumer.h. */
 #include "broker/js/codec/remote_consumer.h"
 
+#include <stdio.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "store/base/err.h"
 #include "store/base/json_in.h"
 #include "store/base/json_out.h"
@@ -17,6 +22,22 @@ struct text remote_consumer_subject(struct arena *a,
 {
     return text_of(arena_print(a, "%.*s.CONSUMER.%s.%.*s.%.*s", SHOWN(source->external->api), verb,
                                SHOWN(source->name), SHOWN(name)));
+}
+
+struct consumer_name
+remote_consumer_name(const struct stream *s, const char *domain, uint64_t identity, bool unique)
+{
+    struct consumer_name name;
+    struct arena texts = {0};
+    bool has_domain = domain != NULL && domain[0] != '\0';
+    struct text site = text_of(arena_print(&texts, "%s %lld %.*s %.*s", has_domain ? domain : "",
+                                           has_domain && !unique ? 0 : (long long)s->created_ns,
+                                           SHOWN(s->account), SHOWN(s->config.name)));
+    (void)snprintf(name.text, sizeof name.text, "JS_%s_%016llx",
+                   s->config.mirror_count != 0 ? "MIRROR" : "SRC",
+                   (unsigned long long)XXH3_64bits_withSeed(site.at, site.bytes, identity));
+    arena_free(&texts);
+    return name;
 }
 
 static void put_start(const struct remote_request *r, struct json_out *j)
@@ -67,7 +88,14 @@ remote_consumer_create(struct arena *a, const struct remote_request *r, struct w
     json_out_u64(&j, "idle_heartbeat", HEARTBEAT_NS);
     json_out_u64(&j, "inactive_threshold", INACTIVE_NS);
     json_out_bool(&j, "direct", true);
-    if (r->sourcing) json_out_bool(&j, "sourcing", true);
+    if (r->sourcing) {
+        json_out_bool(&j, "sourcing", true);
+        json_out_object(&j, "metadata");
+        json_out_string(&j, REMOTE_CONSUMER_UNTIL, arena_print(a, "%lld", (long long)r->until_ns));
+        json_out_string(&j, REMOTE_CONSUMER_SITE,
+                        arena_print(a, "%016llx", (unsigned long long)r->site));
+        json_out_object_end(&j);
+    }
     json_out_object_end(&j);
     json_out_object_end(&j);
     /* Permissions may allow only a part of the stream, so a single filter is in the subject. */

@@ -7,8 +7,12 @@
  *   4. It answers flow control when all messages before the request are applied. That is the ack of
  *      a work queue or an interest stream, and it stops the origin while the copy is full.
  *
- * A jump of the consumer's sequence, a heartbeat that disagrees, silence or a full buffer ends the
- * attempt. The next one begins when the buffer is stored. Nothing but the position outlives one. */
+ * A jump of the consumer's sequence, a heartbeat that disagrees, or a full buffer ends the
+ * attempt. The next one begins when the buffer is stored. Nothing but the position outlives one.
+ *
+ * Silence may mean that a slow link is carrying a large message. So the leader sends a probe, which
+ * the origin refuses. That answer queues behind the message; if it comes first, the attempt ends.
+ */
 #include "broker/js/stream/remote_copy.h"
 
 #include <stdio.h>
@@ -23,9 +27,9 @@
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/copy.h"
+#include "broker/js/stream/remote_retire.h"
 #include "store/base/codec/header.h"
 #include "store/state/command/entry_remote.h"
-#include "store/state/config/fields.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/sources.h"
 
@@ -36,6 +40,7 @@
 #define SILENCE_NS (3 * NS_PER_S) /* Heartbeats come every second. */
 #define ANSWER_NS (5 * NS_PER_S)
 #define RETRY_NS (500 * NS_PER_MS)
+#define NO_ANSWER "the origin does not answer"
 #define SHOWN(text) (int)(text).bytes, (text).at
 
 enum phase { PHASE_IDLE, PHASE_ASKING, PHASE_RECEIVING };
@@ -43,7 +48,9 @@ enum phase { PHASE_IDLE, PHASE_ASKING, PHASE_RECEIVING };
 /* What lasts from a request until its messages are stored. */
 struct attempt {
     struct arena texts;
-    struct sub answers, deliveries;
+    struct sub answers, deliveries, probes;
+    struct text asked;               /* The subject of the request. */
+    struct mono probed;              /* The time of the last probe; 0: there was none. */
     struct text consumer;            /* Its name, as the origin has answered. */
     struct command_copy_remote next; /* The next command, without its messages. */
     struct writer buffer;            /* Received messages, as the command has them. */
@@ -52,11 +59,13 @@ struct attempt {
     uint64_t buffered;               /* Messages after that. */
     uint64_t cseq;                   /* Of the last delivery. */
     stream_seq sseq;                 /* The highest sequence that was received or needs no copy. */
+    int64_t until_ns;                /* The latest time among those messages; 0: unknown. */
+    struct store_msg last;           /* The sequence and time of the last delivery. */
     uint64_t pending;                /* Messages that the origin has yet to send. */
     struct {
         char subject[JS_REPLY_BYTES]; /* Empty: no request waits. */
         uint64_t cseq;
-        stream_seq sseq;
+        struct store_msg last;
     } flow;
 };
 
@@ -66,9 +75,12 @@ struct remote_copy {
     size_t nth;
     uint64_t identity; /* stream_rules_identity */
     struct arena texts;
-    struct text name;          /* The consumer's stable name. */
+    struct text name;          /* The name of a consumer of the source's own. */
     struct text named_deliver; /* If the source names a consumer of its own: its deliver subject. */
-    struct text deletion;      /* Otherwise: the subject that deletes the consumer. */
+    struct text deletion; /* Otherwise: the subject that deletes a consumer, without its name. */
+    uint32_t origin;      /* As in struct source_apply, when the origin last answered. */
+    bool durable;         /* The origin keeps its messages for the consumer. */
+    bool retired;         /* The consumers that this one replaces are deleted. */
     enum phase phase;
     uint64_t epoch; /* The engine's, when the attempt began. */
     struct attempt attempt;
@@ -114,14 +126,21 @@ static void stop(struct remote_copy *r)
     struct router *router = r->js->engine->o.router;
     if (r->phase == PHASE_ASKING) router_unsubscribe(router, &r->attempt.answers);
     if (r->phase == PHASE_RECEIVING) router_unsubscribe(router, &r->attempt.deliveries);
+    if (r->attempt.probed.ns != 0) router_unsubscribe(router, &r->attempt.probes);
+    r->attempt.probed.ns = 0;
     r->phase = PHASE_IDLE;
     r->retry_at.ns = now(r).ns + RETRY_NS;
 }
 
-static void fail(struct remote_copy *r, struct text why)
+static int setup_error(const struct remote_copy *r)
 {
     bool mirror = r->js->stream->config.mirror_count != 0;
-    set_error(r, mirror ? JS_MIRROR_CONSUMER_SETUP_FAILED : JS_SOURCE_CONSUMER_SETUP_FAILED, why);
+    return mirror ? JS_MIRROR_CONSUMER_SETUP_FAILED : JS_SOURCE_CONSUMER_SETUP_FAILED;
+}
+
+static void fail(struct remote_copy *r, struct text why)
+{
+    set_error(r, setup_error(r), why);
     stop(r);
 }
 
@@ -135,24 +154,55 @@ static void abandon(struct remote_copy *r)
     *a = (struct attempt){0};
 }
 
-static void delete_consumer(struct remote_copy *r)
+/* ---- the consumers at the origin ---- */
+
+/* Returns true if all sources of this one's origin have their consumers. */
+static bool all_read(const struct remote_copy *r)
 {
-    struct text none = {0};
-    if (r->deletion.bytes != 0) publish(r, r->deletion, TEXT("$JSC.R.deleted"), none, none);
+    LIST_FOREACH (const struct remote_copy, other, &r->js->remotes, node) {
+        if (text_equal(other->deletion, r->deletion) && other->phase != PHASE_RECEIVING)
+            return false;
+    }
+    return true;
+}
+
+static void retire(struct remote_copy *r)
+{
+    r->retired = state_level(r->js->engine->o.state) >= LEVEL_SOURCE_HISTORY;
+    if (r->durable) remote_retire_renamed(r->js, r->deletion, r->identity);
+    if (r->retired) remote_retire_removed(r->js, r->deletion, r->origin);
+}
+
+/* Returns true if another source of the stream will retire the consumer of this removed one. */
+static bool has_successor(const struct remote_copy *r, const struct list *removed)
+{
+    if (removed == &r->js->remotes || (r->origin & SOURCE_REMOTE) == 0 ||
+        state_level(r->js->engine->o.state) < LEVEL_SOURCE_HISTORY)
+        return false;
+    LIST_FOREACH (const struct remote_copy, other, &r->js->remotes, node) {
+        if (text_equal(other->deletion, r->deletion)) return true;
+    }
+    return false;
 }
 
 /* ---- storing ---- */
+
+static bool is_stored(const struct remote_copy *r, const struct store_msg *m)
+{
+    return source_history_within(m, r->attempt.next.after.seq,
+                                 sources_copied_until(r->js->stream, r->nth));
+}
 
 static void answer_flow(struct remote_copy *r)
 {
     struct attempt *a = &r->attempt;
     char subject[sizeof a->flow.subject], header[120];
-    if (a->flow.subject[0] == '\0' || a->next.after.seq < a->flow.sseq) return;
+    if (a->flow.subject[0] == '\0' || !is_stored(r, &a->flow.last)) return;
     memcpy(subject, a->flow.subject, sizeof subject);
     a->flow.subject[0] = '\0';
     (void)snprintf(header, sizeof header,
                    "NATS/1.0\r\nNats-Last-Consumer: %llu\r\nNats-Last-Stream: %llu\r\n\r\n",
-                   (unsigned long long)a->flow.cseq, (unsigned long long)a->flow.sseq);
+                   (unsigned long long)a->flow.cseq, (unsigned long long)a->flow.last.seq);
     publish(r, text_of(subject), (struct text){0}, text_of(header), (struct text){0});
 }
 
@@ -169,7 +219,7 @@ static size_t drop_stored(struct remote_copy *r)
     struct reader rest = unstored(a);
     struct store_msg m;
     size_t count = 0;
-    while (entry_next_remote_message(&rest, &m) && m.seq <= a->next.after.seq) {
+    while (entry_next_remote_message(&rest, &m) && is_stored(r, &m)) {
         size_t end = a->buffer.bytes - reader_left(&rest);
         r->js->engine->remote_bytes -= end - a->stored_bytes;
         a->stored_bytes = end;
@@ -195,6 +245,7 @@ static void continue_after(struct remote_copy *r, const struct apply_result *res
         return;
     }
     a->next.after = stream_source_position(r->js->stream, r->nth);
+    a->next.start = 0; /* The position may go back now. */
     size_t stored = drop_stored(r);
     r->js->copy_blocked |= result->error != JS_OK;
     r->messages_max = result->error != JS_OK ? stored + 1 : 2 * r->messages_max;
@@ -272,7 +323,7 @@ static void take_control(struct remote_copy *r, const struct message *m)
     if (!subject_valid_literal(to)) return; /* A header can hold any text. */
     (void)snprintf(a->flow.subject, sizeof a->flow.subject, "%.*s", SHOWN(to));
     a->flow.cseq = a->cseq;
-    a->flow.sseq = a->sseq;
+    a->flow.last = a->last;
     answer_flow(r);
 }
 
@@ -286,7 +337,9 @@ take_message(struct remote_copy *r, const struct message *m, const struct ack_su
                                      .subject = m->subject,
                                      .header = m->header,
                                      .body = m->body};
-    if (!entry_remote_message_valid(&stored) || !subject_valid(m->subject)) {
+    /* A publisher may use a wildcard as an ordinary token. */
+    if (!entry_remote_message_valid(&stored) || !subject_valid_word(m->subject) ||
+        subject_has_empty_token(m->subject)) {
         fail(r, TEXT("the origin has sent a message with an invalid subject, sequence or time"));
         return;
     }
@@ -297,7 +350,12 @@ take_message(struct remote_copy *r, const struct message *m, const struct ack_su
     }
     a->cseq++;
     a->pending = ack->pending;
-    if (stored.seq <= a->sseq) return; /* A durable consumer repeats what it has no ack for. */
+    /* A durable consumer repeats what it has no ack for. */
+    bool repeated = source_history_within(&stored, a->sseq, a->until_ns);
+    a->last = (struct store_msg){.seq = stored.seq, .time_ns = repeated ? 0 : stored.time_ns};
+    if (repeated) return;
+    if (state_level(e->o.state) >= LEVEL_SOURCE_HISTORY && stored.time_ns > a->until_ns)
+        a->until_ns = stored.time_ns;
     a->sseq = stored.seq;
     a->buffered++;
     size_t before = a->buffer.bytes;
@@ -318,6 +376,7 @@ static bool on_delivery(struct sub *s, const struct message *m)
     } else {
         return true;
     }
+    if (r->attempt.probed.ns > r->waits_since.ns) r->status.code = JS_OK;
     r->heard = r->waits_since = now(r);
     return true;
 }
@@ -339,9 +398,11 @@ static void begin_receiving(struct remote_copy *r, const struct remote_answer *a
     struct attempt *a = &r->attempt;
     a->consumer = answer->name;
     a->pending = answer->pending;
-    a->next.only_copy = answer->acked;
+    a->next.only_copy = r->durable = answer->acked;
     if (answer->delivered > a->sseq) a->sseq = answer->delivered;
-    a->next.start = a->sseq;
+    a->next.start = a->sseq > a->next.after.seq ? a->sseq : 0;
+    a->last.seq = answer->delivered;
+    r->origin = a->next.origin;
     uint64_t share = store_stats(state_store(r->js->engine->o.state)).budget_bytes / BUDGET_SHARE;
     a->bytes_max = share < LIMIT_REMOTE_COPY_BYTES ? share : LIMIT_REMOTE_COPY_BYTES;
     writer_init(&a->buffer, KIB(1));
@@ -366,7 +427,10 @@ take_answer(struct remote_copy *r, const struct remote_answer *answer, struct te
                   mirror ? JS_MIRROR_CONSUMER_REQUIRES_ACK_FC : JS_SOURCE_CONSUMER_REQUIRES_ACK_FC,
                   TEXT(""));
     } else if (!named && answer->start > r->attempt.sseq + 1) {
-        delete_consumer(r); /* It was created for a position in the previous origin. */
+        remote_retire_one(
+            r->js, r->deletion,
+            remote_retire_name(
+                r->js, r->identity)); /* It was created for a position in the previous origin. */
     } else {
         begin_receiving(r, answer);
     }
@@ -405,6 +469,17 @@ static struct sub subscription(struct remote_copy *r,
                         .owner = r};
 }
 
+/* Returns the lowest id of the nodes that ever wrote to this cluster. */
+static uint64_t site_of(const struct state *state)
+{
+    node_id lowest = UINT64_MAX;
+    node_id id = 0;
+    for (size_t at = 0; (id = state_origin_each(state, &at)) != 0;) {
+        if (id < lowest) lowest = id;
+    }
+    return lowest;
+}
+
 /* Writes the request that creates the consumer, and returns its subject. */
 static struct text creation(struct remote_copy *r, const char *token, struct writer *body)
 {
@@ -413,17 +488,54 @@ static struct text creation(struct remote_copy *r, const char *token, struct wri
     const struct stream_source *source = copy_config(r->js, r->nth);
     struct text prefix =
         source->external->deliver.bytes != 0 ? source->external->deliver : TEXT("$JS");
+    struct consumer_name name = remote_retire_name(r->js, r->identity);
     struct remote_request request = {
         .source = source,
-        .name = r->plain ? text_of(arena_print(&a->texts, "%s_%s", r->name.at, token)) : r->name,
+        .name = text_of(arena_print(&a->texts, r->plain ? "%s_%s" : "%s%.0s", name.text, token)),
         .deliver = text_of(arena_print(&a->texts, "%.*s.%c.%s", SHOWN(prefix),
                                        config->mirror_count != 0 ? 'M' : 'S', token)),
         .description =
             text_of(arena_print(&a->texts, "Feeds the stream %.*s", SHOWN(config->name))),
         .after = a->next.after.seq,
+        .until_ns = a->until_ns,
+        .site = site_of(r->js->engine->o.state),
         .sourcing = !r->plain};
     a->deliveries.subject = request.deliver;
     return remote_consumer_create(&a->texts, &request, body);
+}
+
+static bool is_silent(const struct remote_copy *r)
+{
+    uint64_t limit_ns = r->phase == PHASE_ASKING ? ANSWER_NS : SILENCE_NS;
+    return r->phase != PHASE_IDLE && now(r).ns - r->waits_since.ns > limit_ns;
+}
+
+static void give_up(struct remote_copy *r)
+{
+    fail(r, TEXT(NO_ANSWER));
+    r->retry_at.ns = 0;
+}
+
+static bool on_probe(struct sub *s, const struct message *m)
+{
+    (void)m;
+    if (is_silent(s->owner)) give_up(s->owner);
+    return true;
+}
+
+/* The probe has the subject of the request, so it needs no further permission. */
+static void probe(struct remote_copy *r)
+{
+    struct router *router = r->js->engine->o.router;
+    struct attempt *a = &r->attempt;
+    if (!router_heard(router, r->js->account, a->asked)) {
+        give_up(r);
+    } else if (a->probed.ns == 0 || now(r).ns - a->probed.ns > SILENCE_NS) {
+        if (a->probed.ns == 0) router_subscribe(router, &a->probes);
+        if (a->probed.ns > r->waits_since.ns) set_error(r, setup_error(r), TEXT(NO_ANSWER));
+        a->probed = now(r);
+        publish(r, a->asked, a->probes.subject, (struct text){0}, TEXT("probe"));
+    }
 }
 
 static void ask(struct remote_copy *r)
@@ -440,6 +552,7 @@ static void ask(struct remote_copy *r)
     a->next = (struct command_copy_remote){
         .stream = r->js->stream->id, .identity = r->identity, .after = at, .origin = at.origin};
     a->sseq = at.seq == 0 && source->opt_start_seq != 0 ? source->opt_start_seq - 1 : at.seq;
+    a->until_ns = sources_copied_until(r->js->stream, r->nth);
     if (a->sseq >= ENTRY_REMOTE_SEQ_MAX) a->sseq = ENTRY_REMOTE_SEQ_MAX - 1;
     a->answers = subscription(r, text_of(arena_print(&a->texts, "$JSC.R.%s", token)), on_answer);
     a->deliveries = subscription(r, r->named_deliver, on_delivery);
@@ -449,6 +562,8 @@ static void ask(struct remote_copy *r)
         /* A reset is answered with the origin's identity only if the request has that header. */
         struct text header = named ? TEXT("NATS/1.0\r\nNats-Stream-Identity: \r\n\r\n")
                                    : TEXT("NATS/1.0\r\nNats-Required-Api-Level: 4\r\n\r\n");
+        a->asked = subject;
+        a->probes = subscription(r, text_of(arena_print(&a->texts, "$JSC.R.%s-", token)), on_probe);
         r->phase = PHASE_ASKING;
         r->epoch = e->epoch;
         r->waits_since = now(r);
@@ -463,26 +578,16 @@ static void ask(struct remote_copy *r)
 
 /* ---- for copy.c ---- */
 
-/* The name tells the copies of all sites apart, and stays over restarts and restores. */
-static void name_consumer(struct remote_copy *r, const struct stream_source *source)
+static void note_subjects(struct remote_copy *r, const struct stream_source *source)
 {
-    const struct stream *s = r->js->stream;
-    const char *domain = r->js->engine->o.domain;
     char room[2 * LIMIT_SUBJECT_BYTES];
     struct text name, deliver;
     if (stream_rules_consumer(source, room, sizeof room, &name, &deliver)) {
         r->name = arena_text(&r->texts, name);
         r->named_deliver = arena_text(&r->texts, deliver);
-        return;
+    } else {
+        r->deletion = remote_consumer_subject(&r->texts, source, "DELETE", TEXT(""));
     }
-    bool has_domain = domain != NULL && domain[0] != '\0';
-    struct text site = text_of(arena_print(&r->texts, "%s %lld %.*s %.*s", has_domain ? domain : "",
-                                           has_domain ? 0 : (long long)s->created_ns,
-                                           SHOWN(s->account), SHOWN(s->config.name)));
-    r->name = text_of(
-        arena_print(&r->texts, "JS_%s_%016llx", s->config.mirror_count != 0 ? "MIRROR" : "SRC",
-                    (unsigned long long)XXH3_64bits_withSeed(site.at, site.bytes, r->identity)));
-    r->deletion = remote_consumer_subject(&r->texts, source, "DELETE", r->name);
 }
 
 struct remote_copy *remote_copy_find(struct js_stream *js, size_t nth, struct list *former)
@@ -501,13 +606,17 @@ struct remote_copy *remote_copy_find(struct js_stream *js, size_t nth, struct li
         r->js = engine_stream_ref(js);
         r->identity = identity;
         r->messages_max = COMMAND_MESSAGES;
-        name_consumer(r, source);
+        note_subjects(r, source);
         /* The answer to STREAM.CREATE shows this before the leader has tried. */
-        struct text probe = remote_consumer_subject(&r->texts, source, "CREATE", r->name);
-        if (!router_heard(js->engine->o.router, js->account, probe))
+        struct consumer_name own = remote_retire_name(r->js, identity);
+        struct text request = remote_consumer_subject(
+            &r->texts, source, "CREATE", r->name.bytes != 0 ? r->name : text_of(own.text));
+        if (!router_heard(js->engine->o.router, js->account, request))
             set_error(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
     }
     r->nth = nth;
+    r->origin = stream_source_position(js->stream, nth).origin;
+    r->retired &= sources_former(js->stream, 0) == NULL;
     list_push_back(&js->remotes, &r->node);
     return r;
 }
@@ -517,7 +626,10 @@ void remote_copy_end_all(struct js_stream *js, struct list *copies)
     struct engine *e = js->engine;
     LIST_DRAIN (struct remote_copy, r, copies, node) {
         abandon(r);
-        if (e->started && e->leads && !stream_restoring(js->stream)) delete_consumer(r);
+        if (e->started && e->leads && !stream_restoring(js->stream) && !has_successor(r, copies)) {
+            remote_retire_one(r->js, r->deletion, remote_retire_name(r->js, r->identity));
+            if (!r->retired) retire(r);
+        }
         r->ended = true;
         if (!r->proposed) release(r);
     }
@@ -541,14 +653,14 @@ void remote_copy_turn(struct js_stream *js)
 void remote_copy_tick(struct js_stream *js)
 {
     LIST_FOREACH (struct remote_copy, r, &js->remotes, node) {
-        uint64_t limit_ns = r->phase == PHASE_ASKING ? ANSWER_NS : SILENCE_NS;
         if (r->epoch != js->engine->epoch) {
             abandon(r);
             r->epoch = js->engine->epoch;
             r->retry_at.ns = 0;
-        } else if (r->phase != PHASE_IDLE && now(r).ns - r->waits_since.ns > limit_ns) {
-            fail(r, TEXT("the origin does not answer"));
-            r->retry_at.ns = 0;
+        } else if (is_silent(r)) {
+            probe(r);
+        } else if (!r->retired && all_read(r)) {
+            retire(r);
         }
     }
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "cmd/tool/import/import_bodies.h"
 #include "cmd/tool/import/import_consumers.h"
 #include "store/base/err.h"
 
@@ -65,23 +66,14 @@ static int compare_messages(struct comparison *c)
     return rc;
 }
 
-/* Detects a stream at the target that has the same numbers, but is no copy. */
-static int compare_first_message(struct comparison *c)
+static int compare_bodies(struct comparison *c)
 {
-    struct store_msg from;
-    struct store_msg to;
-    stream_seq seq = c->to.stream.state->first_seq;
-    if (c->to.stream.state->messages == 0) return 0;
-    int rc = import_info_message(c->from.server, &c->arena, c->name, seq, TEXT(">"), &from);
-    if (rc == 0)
-        rc = import_info_message(c->to.server, &c->arena, c->name, from.seq, TEXT(">"), &to);
-    if (rc != 0) return rc == E_NOTFOUND ? 0 : rc;
-    if (from.seq != to.seq) return 0; /* It has just expired at the target. */
-    if (text_equal(from.subject, to.subject) && text_equal(from.header, to.header) &&
-        text_equal(from.body, to.body))
-        return 0;
-    return import_server_fail(
-        c->to.server, "both sides have message %" PRIu64 ", and they differ" ADVICE, to.seq);
+    stream_seq seq = 0;
+    int rc = import_bodies_compare((struct import_side){c->from.server, &c->from.stream},
+                                   (struct import_side){c->to.server, &c->to.stream}, &seq);
+    if (rc != 0 || seq == 0) return rc;
+    return import_server_fail(c->to.server,
+                              "both sides have message %" PRIu64 ", and they differ" ADVICE, seq);
 }
 
 /* Positions before the first or after the last message are equivalent. */
@@ -146,7 +138,7 @@ int import_compare(struct import_server *from,
 {
     struct comparison c = {.from.server = from, .to.server = to, .name = stream};
     int rc = compare_messages(&c);
-    if (rc == 0) rc = compare_first_message(&c);
+    if (rc == 0) rc = compare_bodies(&c);
     if (rc == 0) rc = import_consumers_list(from, &c.arena, stream, &c.from.consumers);
     if (rc == 0) rc = import_consumers_list(to, &c.arena, stream, &c.to.consumers);
     for (size_t i = 0; rc == 0 && i < c.from.consumers.count; i++) {

@@ -21,6 +21,7 @@
 struct info_config {
     struct text name, retention, durable_name;
     bool allow_msg_ttl;
+    int64_t max_age;
 };
 struct page {
     struct js_answer_error *error;
@@ -53,10 +54,9 @@ static const struct json_in_field info_rows[] = {
 };
 const struct json_in_table import_info_table = JSON_IN_TABLE(import_info, info_rows);
 static const struct json_in_field config_rows[] = {
-    JSON_IN(info_config, name, TEXT),
-    JSON_IN(info_config, retention, TEXT),
-    JSON_IN(info_config, durable_name, TEXT),
-    JSON_IN(info_config, allow_msg_ttl, BOOL),
+    JSON_IN(info_config, name, TEXT),         JSON_IN(info_config, retention, TEXT),
+    JSON_IN(info_config, durable_name, TEXT), JSON_IN(info_config, allow_msg_ttl, BOOL),
+    JSON_IN(info_config, max_age, I64),
 };
 static const struct json_in_table config_table = JSON_IN_TABLE(info_config, config_rows);
 static const struct json_in_field page_rows[] = {
@@ -77,6 +77,8 @@ static void complete(struct arena *a, struct import_info *info)
     info->known = decoded && led && (info->state != NULL || info->delivered != NULL);
     if (info->name.bytes == 0) info->name = config.name;
     info->work_queue = text_equal(config.retention, TEXT("workqueue"));
+    info->interest = text_equal(config.retention, TEXT("interest"));
+    info->max_age = config.max_age > 0;
     info->message_ttls = config.allow_msg_ttl;
     info->durable = !decoded || config.durable_name.bytes != 0;
     if (info->cluster == NULL) info->cluster = arena_alloc(a, sizeof *info->cluster);

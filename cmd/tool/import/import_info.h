@@ -21,7 +21,7 @@ struct import_info {
     struct import_cluster *cluster;
     /* Members of a stream. */
     struct js_answer_state *state;
-    bool work_queue, message_ttls;
+    bool work_queue, interest, message_ttls, max_age;
     /* Members of a consumer. */
     struct import_position *delivered, *ack_floor;
     uint64_t num_ack_pending, num_redelivered, num_pending;

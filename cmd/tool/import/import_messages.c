@@ -21,8 +21,6 @@
 /* The credit for readers that copy nothing. A misplaced one costs 1. */
 #define READER_CREDIT 24
 #define READER_FAILURE_COST 6
-/* A server's JSON has this in place of bytes that are not UTF-8. */
-#define REPLACEMENT_CHARACTER "\xef\xbf\xbd"
 
 struct reader_run {
     struct import_messages *messages;
@@ -40,6 +38,10 @@ static int put_message(struct import_messages *m, struct store_msg *msg)
     m->last = msg->seq;
     m->count++;
     progress_add(&m->progress, store_msg_bytes(msg));
+    if (m->take != NULL) {
+        m->take(m, msg);
+        return 0;
+    }
     backup_put_message(&m->restore->out, msg);
     return restore_client_flush(m->restore) == 0 ? 0 : E_CANCELED;
 }
@@ -147,7 +149,8 @@ static int get_one(struct import_messages *m, const struct import_info *stream)
     struct arena a = {0};
     struct store_msg msg;
     int rc = import_info_message(m->from, &a, stream->name.at, m->last + 1, TEXT(">"), &msg);
-    if (rc == 0 && strstr(msg.subject.at, REPLACEMENT_CHARACTER) != NULL) {
+    if (rc == 0 && m->take == NULL &&
+        strstr(msg.subject.at, IMPORT_REPLACEMENT_CHARACTER) != NULL) {
         rc =
             import_server_fail(m->from, "the subject of message %" PRIu64 " is not UTF-8", msg.seq);
     } else if (rc == 0) {
@@ -162,7 +165,7 @@ static int get_one(struct import_messages *m, const struct import_info *stream)
 int import_messages_copy(struct import_messages *m, const struct import_info *stream)
 {
     const struct js_answer_state *state = stream->state;
-    int credit = stream->work_queue ? 0 : READER_CREDIT;
+    int credit = stream->work_queue || m->no_reader ? 0 : READER_CREDIT;
     int rc = 0;
     m->progress.total = state->bytes;
     while (rc == 0 && state->messages != 0 && m->last < state->last_seq) {

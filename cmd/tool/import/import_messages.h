@@ -5,10 +5,15 @@
 #include "cmd/tool/progress.h"
 
 #define IMPORT_READER_PREFIX "gannet-import-" /* Begins the names of the tool's own consumers. */
+/* A server's JSON has this in place of bytes that are not UTF-8. */
+#define IMPORT_REPLACEMENT_CHARACTER "\xef\xbf\xbd"
 
 struct import_messages {
     struct import_server *from;
     struct restore_client *restore;
+    /* If it is set, it gets the messages, and there is no restore. */
+    void (*take)(struct import_messages *m, const struct store_msg *msg);
+    bool no_reader; /* The messages are fetched one by one. */
     struct progress progress;
     stream_seq last; /* The last sequence that the target has. */
     uint64_t count;  /* Messages copied. */

@@ -14,7 +14,9 @@
 
 #include "cmd/tool/import/import_consumers.h"
 #include "cmd/tool/import/import_messages.h"
+#include "cmd/tool/import/import_sources.h"
 #include "store/base/err.h"
+#include "store/base/levels.h"
 #include "store/state/config/js_errors.h"
 #include "store/state/stream/backup.h"
 
@@ -62,7 +64,8 @@ static int copy_begin(struct copy *c, const struct import_info *stream, bool res
     int rc = restore_client_begin(&c->restore, &c->import->to.client, &request);
     if (c->restore.refusal.bytes != 0) explain_refusal(c);
     if (rc != 0) return rc;
-    if (resume && c->restore.last_seq == 0) backup_put_created(&c->restore.out, created);
+    if (c->restore.last_seq == 0 && (resume || c->restore.level >= LEVEL_SOURCE_HISTORY))
+        backup_put_created(&c->restore.out, created);
     c->import->from.restore = &c->restore;
     c->messages = (struct import_messages){.from = &c->import->from,
                                            .restore = &c->restore,
@@ -167,6 +170,16 @@ static int copy_consumer(struct copy *c, const struct import_info *s)
     return rc;
 }
 
+static int copy_positions(struct copy *c)
+{
+    struct writer pairs = {0};
+    if (c->restore.level < LEVEL_SOURCE_HISTORY) return 0;
+    int rc = import_sources_positions(&c->import->from, &c->arena, &c->stream, &pairs);
+    if (rc == 0 && pairs.bytes != 0) backup_put_positions(&c->restore.out, 0, writer_all(&pairs));
+    writer_free(&pairs);
+    return rc;
+}
+
 /* ---- steps ---- */
 
 static int copy_follow(struct copy *c)
@@ -220,6 +233,7 @@ static int copy_finish(struct copy *c)
     rc = copy_begin(c, &c->stream, im->resumable && gaps_listed);
     if (rc == E_EXISTS && im->resumable) return accept_existing(c);
     if (rc == 0) rc = copy_messages(c);
+    if (rc == 0) rc = copy_positions(c);
     if (rc == 0) rc = import_consumers_list(&im->from, &c->arena, c->name, &consumers);
     for (size_t i = 0; rc == 0 && i < consumers.count; i++) {
         rc = copy_consumer(c, &consumers.at[i]);

@@ -244,6 +244,11 @@ static enum copy_outcome copy_repeated(struct copy *c, const struct store_msg *m
 static enum copy_outcome copy_one(struct copy *c, const struct store_msg *m)
 {
     if (c->mirror && m->seq <= stream_counts(c->to).last) return copy_repeated(c, m);
+    /* A source with an edited transform stores what the origin still has under the new subjects. */
+    if ((c->only_copy || c->source->transform_count == 0) && source_history_has(&c->source->history, m)) {
+        c->bytes += store_msg_bytes(m);
+        return COPY_DONE;
+    }
     char scheduler[LIMIT_SUBJECT_BYTES];
     size_t header_bytes = 0;
     struct slice owner = copy_bytes(c, m, &header_bytes);
@@ -386,6 +391,7 @@ static void copy_source(struct copy *c, uint64_t max)
     } else {
         copy_run(c, max);
     }
+    source_history_advance(&c->source->history, c->source->seq);
     c->apply->result.duplicate = false;
     c->source->active_ns = c->apply->state->now_ns;
     store_cursor_close(&c->cursor);
@@ -476,16 +482,24 @@ static void copy_remote_run(struct copy *c, const struct command_copy_remote *co
 {
     struct reader messages = reader_of(command->messages.at, command->messages.bytes);
     struct store_msg m;
+    struct source_history *history = &c->source->history;
+    bool timed = state_level(c->to->state) >= LEVEL_SOURCE_HISTORY;
     int64_t latest_ns = c->apply->state->now_ns + REMOTE_AHEAD_NS;
     if (command->start > c->source->seq) c->source->seq = command->start;
     if (c->mirror && stream_counts(c->to).msgs == 0 && command->start > stream_counts(c->to).last)
         store_skip_to(c->to->store, command->start);
     while (entry_next_remote_message(&messages, &m)) {
-        if (m.seq <= c->source->seq) continue;
+        int64_t time_ns = m.time_ns;
+        if (source_history_within(&m, c->source->seq, history->until_ns)) continue;
+        /* An origin that was restored uses its sequences again. */
+        if (m.seq <= c->source->seq) c->source->seq = m.seq - 1;
         if (m.time_ns > latest_ns) m.time_ns = latest_ns;
         if (copy_one(c, &m) == COPY_BLOCKED) return;
         c->source->seq = m.seq;
+        if (timed && time_ns > history->until_ns && time_ns != INT64_MAX)
+            history->until_ns = time_ns;
     }
+    source_history_advance(history, c->source->seq);
 }
 
 void apply_copy_remote(struct apply *a, struct command_copy_remote *command)

@@ -211,12 +211,15 @@ static int restore_stream(struct apply *a, struct stream *s, struct reader r)
 {
     int64_t created_ns = reader_i64(&r);
     struct text last_id = reader_text32(&r);
-    if (r.bad || created_ns <= 0 || last_id.bytes > LIMIT_HEADER_BYTES ||
+    bool only_positions = created_ns == 0 && state_level(a->state) >= LEVEL_SOURCE_HISTORY;
+    if (r.bad || (created_ns <= 0 && !only_positions) || last_id.bytes > LIMIT_HEADER_BYTES ||
         reader_left(&r) > POSITIONS_MAX * POSITION_BYTES)
         return apply_fail(a, JS_STREAM_RESTORE, "the stream's record is malformed");
-    s->created_ns = created_ns;
-    apply_publish_remember(s, last_id, 1, a->state->now_ns);
-    dedup_expire(&s->apply->dedup, INT64_MAX, UINT64_MAX);
+    if (!only_positions) {
+        s->created_ns = created_ns;
+        apply_publish_remember(s, last_id, 1, a->state->now_ns);
+        dedup_expire(&s->apply->dedup, INT64_MAX, UINT64_MAX);
+    }
     while (reader_left(&r) != 0) {
         uint64_t identity = reader_u64(&r);
         stream_seq seq = reader_u64(&r);
@@ -225,6 +228,15 @@ static int restore_stream(struct apply *a, struct stream *s, struct reader r)
         sources_restore_position(s, identity, seq);
     }
     return 0;
+}
+
+static int restore_histories(struct apply *a, struct stream *s, struct reader r)
+{
+    for (size_t n = 0; !r.bad && reader_left(&r) != 0; n++) {
+        if (n == POSITIONS_MAX) r.bad = true;
+        sources_restore_history(s, reader_u64(&r), &r);
+    }
+    return r.bad ? apply_fail(a, JS_STREAM_RESTORE, "a source's history is malformed") : 0;
 }
 
 static int restore_ids(struct apply *a, struct stream *s, struct reader r)
@@ -255,7 +267,7 @@ static int (*const restore_record[])(struct apply *a, struct stream *s, struct r
     [BACKUP_CONSUMER] = restore_consumer, [BACKUP_MESSAGE] = restore_message,
     [BACKUP_END] = restore_end,           [BACKUP_STREAM] = restore_stream,
     [BACKUP_IDS] = restore_ids,           [BACKUP_GONE] = restore_gone,
-    [BACKUP_PENDING] = restore_pending,
+    [BACKUP_PENDING] = restore_pending,   [BACKUP_HISTORIES] = restore_histories,
 };
 
 static void restore_records(struct apply *a, struct stream *s, struct text records)
@@ -265,6 +277,7 @@ static void restore_records(struct apply *a, struct stream *s, struct text recor
         uint8_t kind;
         if (backup_record(records, &bytes, &kind) != 0 || bytes == 0 ||
             (kind > BACKUP_END && state_level(a->state) < LEVEL_BACKUP) ||
+            (kind > BACKUP_PENDING && state_level(a->state) < LEVEL_SOURCE_HISTORY) ||
             (kind > BACKUP_GONE && !restore_rules_as_stored(a->state))) {
             (void)apply_fail(a, JS_STREAM_RESTORE, "a record is malformed");
             break;
@@ -341,7 +354,10 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
         /* apply_stream_change sweeps only a stream whose retention changes. */
         if (never_swept(a->state, &config)) s->config.retention = config.retention;
         settle_consumers(s);
+        int held_retention = s->config.retention;
+        s->config.retention = config.retention; /* The readers resume by the real one. */
         sources_attach_readers(s);
+        s->config.retention = held_retention;
         apply_stream_change(s, &config);
         a->result.stream = s;
         a->result.created = true;

@@ -75,9 +75,15 @@ void backup_put_end(struct writer *w, stream_seq last, uint64_t messages)
 
 void backup_put_created(struct writer *w, int64_t created_ns)
 {
+    backup_put_positions(w, created_ns, TEXT(""));
+}
+
+void backup_put_positions(struct writer *w, int64_t created_ns, struct text pairs)
+{
     size_t at = begin(w, BACKUP_STREAM);
     writer_i64(w, created_ns);
     writer_text32(w, TEXT(""));
+    writer_put(w, pairs.at, pairs.bytes);
     writer_close32(w, at);
 }
 
@@ -109,6 +115,14 @@ void backup_put_stream(struct writer *w, const struct stream *s)
     }
     writer_close32(w, at);
     dedup_export(&apply->dedup, put_ids, w);
+}
+
+void backup_put_histories(struct writer *w, const struct stream *s)
+{
+    if (s->apply->source_count + s->apply->former_count == 0) return;
+    size_t at = begin(w, BACKUP_HISTORIES);
+    sources_put_histories(s, w);
+    writer_close32(w, at);
 }
 
 void backup_put_gone(struct writer *w, stream_seq first, const int64_t *seqs, size_t count)
@@ -206,7 +220,7 @@ int backup_record(struct text t, size_t *bytes, uint8_t *kind)
     if (t.bytes < BACKUP_RECORD_BYTES) return 0;
     *kind = reader_u8(&r);
     uint32_t length = reader_u32(&r);
-    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_PENDING || length > BACKUP_BODY_BYTES_MAX)
+    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_HISTORIES || length > BACKUP_BODY_BYTES_MAX)
         return E_MALFORMED;
     if (reader_left(&r) >= length) *bytes = BACKUP_RECORD_BYTES + length;
     return 0;

@@ -14,6 +14,8 @@
  * From LEVEL_RESTORE_AS_STORED on:
  *   pending   text16 name of a restored consumer, then more of its pending messages: varint sseq,
  *             cseq, first_cseq and deliveries, i64 time, i64 delay
+ * From LEVEL_SOURCE_HISTORY on, a stream record whose time is 0 only adds positions, and:
+ *   histories for positions of the stream record: u64 identity and a history (source_history.h)
  *
  * The stream's config is sent apart. Records are a client's bytes: they pass through the log as
  * they came, and apply checks them. Thread: the state's. */
@@ -41,6 +43,7 @@ enum backup_kind {
     BACKUP_IDS,
     BACKUP_GONE,
     BACKUP_PENDING,
+    BACKUP_HISTORIES,
 };
 
 void backup_put_head(struct writer *w);
@@ -56,6 +59,10 @@ void backup_put_end(struct writer *w, stream_seq last, uint64_t messages);
 void backup_put_created(struct writer *w, int64_t created_ns);
 /* Writes the stream record and the duplicate window. They belong after the messages. */
 void backup_put_stream(struct writer *w, const struct stream *s);
+/* Writes the histories of the stream's sources, if it has any. They belong after that record. */
+void backup_put_histories(struct writer *w, const struct stream *s);
+/* Writes a stream record with the time of creation, and pairs of a source's identity and position. */
+void backup_put_positions(struct writer *w, int64_t created_ns, struct text pairs);
 void backup_put_gone(struct writer *w, stream_seq first, const int64_t *seqs, size_t count);
 /* Writes the removals that the stream has acknowledged but not completed (bulk.h). */
 void backup_removals(const struct stream *s, struct writer *w);

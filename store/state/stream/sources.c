@@ -20,6 +20,11 @@ static bool full_rules(const struct stream *s)
     return state_level(s->state) >= LEVEL_SOURCES;
 }
 
+static bool keeps_history(const struct stream *s)
+{
+    return state_level(s->state) >= LEVEL_SOURCE_HISTORY;
+}
+
 size_t stream_source_count(const struct stream *s)
 {
     return s->config.mirror_count != 0 ? s->config.mirror_count : s->config.source_count;
@@ -61,6 +66,7 @@ static void free_array(struct source_apply *sources, size_t count)
         }
         free((void *)sources[i].transforms);
         free(sources[i].filters);
+        source_history_free(&sources[i].history);
     }
     free(sources);
 }
@@ -68,6 +74,9 @@ static void free_array(struct source_apply *sources, size_t count)
 void sources_free(struct stream *s)
 {
     free_array(s->apply->sources, s->apply->source_count);
+    for (size_t i = 0; i < s->apply->former_count; i++) {
+        source_history_free(&s->apply->former[i].history);
+    }
     free(s->apply->former);
     while (list_pop_front(&s->apply->readers) != NULL) {
     }
@@ -102,9 +111,21 @@ static stream_seq skipped_upto(const struct source_apply *source)
     return origin != NULL && !origin->config.allow_msg_counter ? source->seq : 0;
 }
 
+/* Returns the history as it would be if the source lost its origin now. It shares the spans. */
+static struct source_history history_now(const struct source_apply *source)
+{
+    const struct state *state = source->stream->state;
+    struct source_history history = source->history;
+    if (!list_linked(&source->reader) || !keeps_history(source->stream)) return history;
+    history.created_ns = state_stream_by_id(source->stream->state, source->origin)->created_ns;
+    history.until_ns = state->now_ns;
+    return history;
+}
+
 static void source_leave(struct source_apply *source)
 {
     if (!list_linked(&source->reader)) return;
+    source->history = history_now(source);
     list_remove(&source->reader);
     stream_seq copied = skipped_upto(source) != 0 ? 0 : source->seq;
     retention_reader_left(state_stream_by_id(source->stream->state, source->origin), copied);
@@ -114,6 +135,11 @@ void sources_leave(struct stream *s)
 {
     for (size_t i = 0; i < s->apply->source_count; i++) {
         source_leave(&s->apply->sources[i]);
+    }
+    if (!keeps_history(s)) return;
+    LIST_FOREACH (struct source_apply, source, &s->apply->readers, reader) {
+        source->history = history_now(source);
+        apply_dirty_stream(source->stream);
     }
 }
 
@@ -139,6 +165,22 @@ bool source_waits_for(const struct stream *origin)
     return stream_restoring(origin) && full_rules(origin);
 }
 
+/* Moves the position back to the last message that the source has copied of a restored origin. */
+static void resume_in_restored(struct source_apply *source, struct stream *origin)
+{
+    const struct source_history *h = &source->history;
+    stream_seq copied = apply_clock_seq_at(origin, h->until_ns + 1) - 1;
+    if (copied < source->seq) source->seq = copied;
+    if (origin->config.retention == RETENTION_LIMITS || source->consumer.bytes != 0 ||
+        source->stream->config.allow_msg_counter || source->seq < stream_counts(origin).first)
+        return;
+    /* The origin would keep the copied messages for ever, so the source passes them once more. */
+    source_history_add(&source->history,
+                       &(struct source_span){1, source->seq, h->until_ns, TEXT(">")});
+    stream_seq start = start_before(source->config, origin);
+    if (start < source->seq) source->seq = start;
+}
+
 void source_attach(struct source_apply *source, struct stream *origin)
 {
     struct stream *s = source->stream;
@@ -148,7 +190,12 @@ void source_attach(struct source_apply *source, struct stream *origin)
      * belongs to an earlier one if this one hasn't reached it. */
     bool beyond = source->seq > stream_counts(origin).last && !stream_restoring(origin);
     bool restored = source->origin == 0 && source->seq != 0 && !beyond;
-    if (source->origin != 0 || beyond) {
+    bool same = source->history.created_ns == origin->created_ns;
+    bool timed = source->history.until_ns != 0 && s->config.mirror_count == 0;
+    if (!same && !restored) source_history_free(&source->history);
+    if (timed && (same || restored)) {
+        resume_in_restored(source, origin);
+    } else if (source->origin != 0 || beyond) {
         source->seq = 0;
     } else if (source->seq == 0) {
         source->seq = start_before(source->config, origin);
@@ -165,8 +212,21 @@ void source_attach_remote(struct source_apply *source, uint32_t origin)
 {
     if (source->origin == origin) return;
     source_leave(source);
-    if (source->origin != 0) source->seq = source->missed_upto = 0;
+    if (source->origin != 0) {
+        source->seq = source->missed_upto = 0;
+        source_history_free(&source->history);
+    }
     source->origin = origin;
+}
+
+int64_t sources_copied_until(const struct stream *s, size_t nth)
+{
+    return s->apply->sources[nth].history.until_ns;
+}
+
+const struct source_former *sources_former(const struct stream *s, size_t nth)
+{
+    return nth < s->apply->former_count ? &s->apply->former[nth] : NULL;
 }
 
 struct stream_position stream_source_position(const struct stream *s, size_t i)
@@ -204,6 +264,7 @@ void sources_attach_readers(struct stream *origin)
 
 static void former_erase(struct stream_apply *apply, size_t index)
 {
+    source_history_free(&apply->former[index].history);
     apply->former_count--;
     memmove(apply->former + index, apply->former + index + 1,
             (apply->former_count - index) * sizeof *apply->former);
@@ -224,6 +285,8 @@ static void former_put(struct stream_apply *apply, struct source_former position
         if (apply->former_count == FORMER_MAX) former_erase(apply, 0);
         apply->former = check_realloc(apply->former, (apply->former_count + 1) * sizeof position);
         former = &apply->former[apply->former_count++];
+    } else {
+        source_history_free(&former->history);
     }
     *former = position;
 }
@@ -265,12 +328,41 @@ void sources_restore(struct stream *s, struct text header_value)
         if (digits.at[i] < '0' || digits.at[i] > '9' || seq >= INT64_MAX / 10) return;
         seq = seq * 10 + (stream_seq)(digits.at[i] - '0');
     }
-    former_put(s->apply, (struct source_former){shown_identity(name, shown), 0, seq});
+    former_put(s->apply,
+               (struct source_former){.identity = shown_identity(name, shown), .seq = seq});
 }
 
 void sources_restore_position(struct stream *s, uint64_t identity, stream_seq seq)
 {
-    former_put(s->apply, (struct source_former){identity, 0, seq});
+    former_put(s->apply, (struct source_former){.identity = identity, .seq = seq});
+}
+
+void sources_restore_history(struct stream *s, uint64_t identity, struct reader *r)
+{
+    struct source_former *former = former_find(s->apply, identity);
+    struct source_history history = {0};
+    source_history_get(r, &history);
+    if (former != NULL && !r->bad) {
+        source_history_free(&former->history);
+        former->history = history;
+    } else {
+        source_history_free(&history);
+    }
+}
+
+void sources_put_histories(const struct stream *s, struct writer *w)
+{
+    const struct stream_apply *apply = s->apply;
+    for (size_t i = 0; i < apply->former_count; i++) {
+        if (source_history_is_empty(&apply->former[i].history)) continue;
+        writer_u64(w, apply->former[i].identity);
+        source_history_put(w, &apply->former[i].history);
+    }
+    for (size_t i = 0; i < apply->source_count; i++) {
+        struct source_history history = history_now(&apply->sources[i]);
+        writer_u64(w, stream_rules_identity(apply->sources[i].config));
+        source_history_put(w, &history);
+    }
 }
 
 /* Returns the position that a restore found for the source, unless its messages can't be told from
@@ -296,11 +388,13 @@ static void former_resume(struct stream *s, struct source_apply *source)
 {
     struct stream_apply *apply = s->apply;
     if (apply->former_count == 0) return;
-    const struct source_former *former = former_find(apply, stream_rules_identity(source->config));
+    struct source_former *former = former_find(apply, stream_rules_identity(source->config));
     if (former == NULL) former = former_restored(s, source->config);
     if (former == NULL) return;
     source->origin = former->origin;
     source->seq = former->seq;
+    source->history = former->history;
+    former->history = (struct source_history){0};
     source->active_ns = s->state->now_ns;
     former_erase(apply, (size_t)(former - apply->former));
     former =
@@ -324,11 +418,50 @@ static bool source_continue(struct source_apply *source, struct source_apply *ol
         source->missed = old[i].missed;
         source->missed_upto = old[i].missed_upto;
         if (source->stream->config.sealed) source_leave(&old[i]);
+        source->history = old[i].history;
+        old[i].history = (struct source_history){0};
         list_remove(&old[i].reader);
         old[i].active_ns = 0; /* it was not removed, so there is nothing to remember */
+        old[i].origin = 0;
         return true;
     }
     return false;
+}
+
+static bool same_origin(const struct stream_source *a, const struct stream_source *b)
+{
+    return text_equal(a->name, b->name) && a->external_count == b->external_count &&
+           (a->external_count == 0 || text_equal(a->external->api, b->external->api));
+}
+
+/* Lets a new source take over from one of the same origin that the update removes. The origin then
+ * keeps the backlog, and the new source knows which messages the stream has already. */
+static void source_succeed(struct source_apply *source, const struct source_apply *old)
+{
+    struct stream *s = source->stream;
+    const struct stream_source *c = old->config;
+    bool remote = (old->origin & SOURCE_REMOTE) != 0;
+    if (old->origin == 0 || !same_origin(source->config, c) || source->consumer.bytes != 0) return;
+    if (remote) {
+        source_attach_remote(source, old->origin);
+        source->active_ns = s->state->now_ns;
+    } else if (list_linked(&old->reader)) {
+        source_attach(source, state_stream_by_id(s->state, old->origin));
+    } else {
+        return;
+    }
+    /* Such a source has passed messages without copying them. */
+    bool skips = c->opt_start_time_ns != INT64_MIN || old->consumer.bytes != 0 ||
+                 s->config.allow_msg_counter;
+    struct source_span span = {c->opt_start_seq, skips ? 0 : old->seq, history_now(old).until_ns,
+                               TEXT(">")};
+    source_history_inherit(&source->history, &old->history);
+    if (old->active_ns == 0) return; /* It has no right to more than its own predecessors had. */
+    if (old->filter_count == 0) source_history_add(&source->history, &span);
+    for (size_t i = 0; i < old->filter_count; i++) {
+        span.filter = old->filters[i];
+        source_history_add(&source->history, &span);
+    }
 }
 
 void sources_configure(struct stream *s)
@@ -339,17 +472,27 @@ void sources_configure(struct stream *s)
     size_t count = stream_source_count(s);
     apply->sources = count == 0 ? NULL : check_alloc(count * sizeof *apply->sources);
     apply->source_count = count;
+    bool *added = check_alloc(count + 1);
     for (size_t i = 0; i < count; i++) {
         struct source_apply *source = &apply->sources[i];
         source_init(source, s, i);
-        if (!source_continue(source, old, old_count)) former_resume(s, source);
+        added[i] = !source_continue(source, old, old_count);
+        if (added[i]) former_resume(s, source);
         source_link(source);
     }
+    for (size_t k = 0; k < old_count && keeps_history(s) && !s->config.sealed; k++) {
+        for (size_t i = 0; i < count && old[k].origin != 0; i++) {
+            if (added[i]) source_succeed(&apply->sources[i], &old[k]);
+        }
+    }
+    free(added);
     for (size_t i = 0; i < old_count; i++) {
         source_leave(&old[i]);
         if (!full_rules(s) || old[i].active_ns == 0) continue;
         uint64_t identity = stream_rules_identity(old[i].config);
-        former_put(apply, (struct source_former){identity, old[i].origin, old[i].seq});
+        former_put(apply,
+                   (struct source_former){identity, old[i].origin, old[i].seq, old[i].history});
+        old[i].history = (struct source_history){0};
     }
     free_array(old, old_count);
 }
@@ -388,8 +531,16 @@ struct text source_maps(const struct source_apply *source, struct text subject, 
     return source_matches(source, subject) ? subject : (struct text){0};
 }
 
+/* Returns true for an edited source of another account whose right to its new filters the leader
+ * has not confirmed yet with a command. */
+static bool unconfirmed(const struct source_apply *source)
+{
+    return source->config->external_count != 0 && source->active_ns == 0;
+}
+
 bool source_needs(const struct source_apply *source, stream_seq seq, struct text subject)
 {
+    if (unconfirmed(source)) return source_history_awaits(&source->history, seq, subject);
     if (seq <= skipped_upto(source)) return source_matches(source, subject);
     /* A source that names a consumer leaves it to that consumer to keep its messages. */
     return seq > source->seq && source->consumer.bytes == 0 && source_matches(source, subject);
@@ -412,7 +563,7 @@ stream_source_info(const struct stream *s, size_t i, const struct stream *origin
     info.missed = source->missed;
     info.position = source->seq;
     if (origin == NULL) return info;
-    bool attached = source->origin == origin->id;
+    bool attached = source->origin == origin->id && !unconfirmed(source);
     stream_seq last = stream_counts(origin).last;
     stream_seq position = attached ? source->seq : 0;
     const struct consumer *c = full_rules(s) ? source_consumer(source, origin) : NULL;
@@ -431,6 +582,14 @@ stream_source_info(const struct stream *s, size_t i, const struct stream *origin
 
 /* ---- rows ---- */
 
+/* Counts through the sources, and then through the removed ones. */
+static struct source_history *history_at(const struct stream *s, size_t i)
+{
+    const struct stream_apply *apply = s->apply;
+    return i < apply->source_count ? &apply->sources[i].history
+                                   : &apply->former[i - apply->source_count].history;
+}
+
 void sources_save(const struct stream *s, struct writer *w)
 {
     const struct stream_apply *apply = s->apply;
@@ -444,6 +603,9 @@ void sources_save(const struct stream *s, struct writer *w)
         writer_u32(w, apply->former[i].origin);
         writer_u64(w, apply->former[i].seq);
     }
+    for (size_t i = 0; keeps_history(s) && i < apply->source_count + apply->former_count; i++) {
+        source_history_put(w, history_at(s, i));
+    }
 }
 
 void sources_load(struct stream *s, struct reader *r)
@@ -455,12 +617,16 @@ void sources_load(struct stream *s, struct reader *r)
     }
     uint32_t count = reader_u32(r);
     if (count > FORMER_MAX) r->bad = true;
-    if (r->bad || count == 0) return;
-    apply->former = check_alloc(count * sizeof *apply->former);
+    if (r->bad) return;
+    if (count != 0) apply->former = check_alloc(count * sizeof *apply->former);
     apply->former_count = count;
     for (size_t i = 0; i < count; i++) {
         apply->former[i].identity = reader_u64(r);
         apply->former[i].origin = reader_u32(r);
         apply->former[i].seq = reader_u64(r);
+    }
+    if (reader_left(r) == 0) return;
+    for (size_t i = 0; i < apply->source_count + apply->former_count; i++) {
+        source_history_get(r, history_at(s, i));
     }
 }

@@ -10,6 +10,7 @@
 #include "store/base/limits.h"
 #include "store/base/reader.h"
 #include "store/base/writer.h"
+#include "store/state/common/source_history.h"
 #include "store/state/config/transform.h"
 #include "store/state/consumer/consumer.h"
 
@@ -32,6 +33,7 @@ struct source_apply {
     struct text *filters;
     struct transform **transforms; /* an entry is NULL for a filter without a destination */
     size_t filter_count, transform_count;
+    struct source_history history;
 };
 
 /* The position of a source that an update removed, or that a restore found in a message. */
@@ -39,6 +41,7 @@ struct source_former {
     uint64_t identity; /* stream_rules_identity; for a restore, a hash of SOURCE_HEADER's fields */
     uint32_t origin;
     stream_seq seq;
+    struct source_history history;
 };
 
 /* Builds the sources of a new config. The previous config must still be allocated. */
@@ -58,7 +61,15 @@ void source_attach_remote(struct source_apply *source, uint32_t origin);
 void sources_restore(struct stream *s, struct text header_value);
 /* Records the position that a backup gives for the source with this stream_rules_identity. */
 void sources_restore_position(struct stream *s, uint64_t identity, stream_seq seq);
-/* Reports to the stream's origins that it is being deleted. */
+/* Adds the history to a position that sources_restore_position has recorded. */
+void sources_restore_history(struct stream *s, uint64_t identity, struct reader *r);
+/* Writes u64 identity and the history for each source and removed source, as a backup has them. */
+void sources_put_histories(const struct stream *s, struct writer *w);
+/* Returns the nth source that an update has removed, or NULL after the last. */
+const struct source_former *sources_former(const struct stream *s, size_t nth);
+/* Returns the time that no message up to the source's position exceeds; 0 if it is unknown. */
+int64_t sources_copied_until(const struct stream *s, size_t nth);
+/* Reports to the stream's origins and readers that it is being deleted. */
 void sources_leave(struct stream *s);
 void sources_free(struct stream *s);
 
@@ -80,7 +91,8 @@ bool source_needs(const struct source_apply *source, stream_seq seq, struct text
 bool source_copied(const struct source_apply *source, stream_seq seq, struct text subject);
 
 /* The part of a stream's row that LEVEL_SOURCES added: for each source u64 missed and u64
- * missed_upto; u32 count of removed sources, and for each u64 identity, u32 origin, u64 seq. */
+ * missed_upto; u32 count of removed sources, and for each u64 identity, u32 origin, u64 seq.
+ * From LEVEL_SOURCE_HISTORY on, the history of each source and of each removed one follows. */
 void sources_save(const struct stream *s, struct writer *w);
 void sources_load(struct stream *s, struct reader *r);
 /* Links the stream's sources to their origins once all streams are loaded. */

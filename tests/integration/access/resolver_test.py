@@ -271,7 +271,7 @@ def test_a_restore_brings_the_accounts_before_the_streams(env, op):
 
 @pytest.mark.parametrize("known", [False, True])
 def test_a_restore_keeps_a_deleted_account_out(env, op, known):
-    source, admin, issued = op.start(env, 1)[0], nkeys.Key("U"), int(time.time()) - 10
+    source, admin, issued = op.start(env, 1, "{ type: full, allow_delete: true }")[0], nkeys.Key("U"), int(time.time()) - 10
     for account in (op.a, op.b):
         op.push(source, account, issued=issued)
         op.login(source, account).api("STREAM.CREATE.S", {"name": "S"})

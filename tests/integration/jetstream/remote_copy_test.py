@@ -297,3 +297,88 @@ def test_sourcing_consumer_waits_for_the_upgrade_of_all_nodes(env, release):
     assert eventually(ask, 30, "the consumer")["config"]["ack_policy"] == "flow_control"
     with nodes[0].client() as client:
         assert client.sub("$JS.far.API.>").next(20).subject == "$JS.far.API.CONSUMER.CREATE.S"
+
+
+def restore_archive(node, saved):
+    answer, chunks = saved
+    name = answer["config"]["name"]
+    with node.client() as client:
+        client.api(f"STREAM.DELETE.{name}")
+        subject = client.api(f"STREAM.RESTORE.{name}", {"config": answer["config"]})["deliver_subject"]
+        for chunk in [*chunks, b""]:
+            client.request(subject, chunk)
+
+
+@pytest.mark.parametrize("retention", ["limits", "workqueue"])
+@pytest.mark.parametrize("remote", [False, True])
+def test_restored_origin_is_copied_once_although_it_reuses_sequences(sites, retention, remote):
+    (hub,), (spoke,), _ = sites()
+    site = spoke if remote else hub
+    create(hub, "LOG", retention=retention)
+    fill(hub, "LOG", range(10))
+    with hub.client() as client:
+        saved = backups.snapshot(client, "LOG")
+    fill(hub, "LOG", range(10, 20))
+    create(site, "ALL", sources=[origin("LOG", "hub") if remote else {"name": "LOG"}])
+    holds(site, ALL=20)
+    site.restart().wait_jetstream()
+    restore_archive(hub, saved)
+    fill(hub, "LOG", range(20, 35))
+    holds(site, ALL=35)
+    assert numbers(site, "ALL") == list(range(35))
+    if not remote:
+        holds(hub, LOG=25 if retention == "limits" else 0)
+
+
+@pytest.mark.parametrize("kinds", ["gannet-gannet", "nats-gannet", "local"])
+def test_edited_filter_keeps_the_backlog_of_an_interest_origin(sites, kinds):
+    (hub,), (spoke,), _ = sites(kinds.replace("local", "gannet-gannet"))
+    site = hub if kinds == "local" else spoke
+
+    def config(subject, most):
+        source = {**(origin("LOG", "hub") if site is spoke else {"name": "LOG"}), "filter_subject": subject}
+        return {"sources": [source], "max_msgs": most, "discard": "new"}
+
+    create(hub, "LOG", subjects=["log.*"], retention="interest")
+    create(site, "ALL", **config("log.a", 5))
+    eventually(lambda: site is hub or consumers(hub, "LOG") == 1, 20, "the consumer")
+    fill(hub, "log.a", range(20))
+    holds(site, ALL=5)
+    site.api("STREAM.UPDATE.ALL", {"name": "ALL", **config("log.*", -1)})
+    holds(site, ALL=20)
+    fill(hub, "log.b", range(20, 21))
+    holds(site, ALL=21)
+    holds(hub, LOG=0)
+    assert numbers(site, "ALL") == list(range(21))
+    eventually(lambda: consumers(hub, "LOG") == (site is spoke), 20, "the old consumer's end")
+
+
+@pytest.mark.parametrize("restored", [False, True])
+def test_second_site_with_the_same_domain_takes_nothing_from_a_mirror(env, sites, restored):
+    (hub,), (spoke,), wires = sites()
+    twin = env.server(name="twin", start=False)
+    domains.configure(Cluster([twin]), "spoke", [f'remotes: [{{ url: "nats-leaf://127.0.0.1:{wires[0].port}" }}]'])
+    create(hub, "LOG", retention="interest")
+    create(spoke, "COPY", mirror=origin("LOG", "hub"))
+    eventually(lambda: consumers(hub, "LOG") == 1, 20, "the consumer")
+    twin.start().wait_jetstream()
+    if restored:
+        for node, verb in (spoke, "backup"), (twin, "restore"):
+            backups.tool(env, verb, "--server", backups.url(node), "--dir", f"{env.folder}/backup")
+        eventually(lambda: "another site" in str(twin.api("STREAM.INFO.COPY")["mirror"]), 20, "the refusal")
+    else:
+        create(twin, "COPY", mirror=origin("LOG", "hub"))
+        eventually(lambda: consumers(hub, "LOG") == 2, 20, "the second consumer")
+    fill(hub, "LOG", range(50))
+    holds(spoke, COPY=50)
+    holds(twin, COPY=0 if restored else 50)
+
+
+def test_slow_message_and_odd_subject_do_not_stall_a_mirror(sites):
+    (hub,), (spoke,), wires = sites()
+    create(hub, "LOG", subjects=["log.>"])
+    fill(hub, "log.a", range(1), size=900_000)
+    fill(hub, "log.>.b", range(1, 2))
+    wires[0].bytes_per_second = 200_000
+    create(spoke, "COPY", mirror=origin("LOG", "hub"))
+    holds(spoke, COPY=2)

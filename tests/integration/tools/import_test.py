@@ -88,3 +88,32 @@ def test_limits_for_consumers_do_not_keep_a_stream_from_coming(env):
     copy = begin(env, old.port, new)
     told, _ = copy.communicate(timeout=30)
     assert copy.returncode == 0 and "1 streams, 1 messages, 1 consumers" in told, told
+
+
+def test_resume_notices_one_other_body_among_equal_numbers(env):
+    old, new = env.server(name="old").wait_jetstream(), env.server(name="new").wait_jetstream()
+    for node in old, new:
+        client = node.client()
+        client.api("STREAM.CREATE.S", {"name": "S"})
+        for seq in range(1, 10):
+            client.js_pub("S", node.name if seq == 7 else "same")
+    told, _ = (copy := begin(env, old.port, new, "--resume")).communicate(timeout=60)
+    assert copy.returncode == 1 and "message 7, and they differ" in told, told
+
+
+def test_a_stream_keeps_its_identity_and_an_emptied_copy_its_position(env):
+    old, new = env.server(name="old", binary=env.nats_server()).wait_jetstream(), env.server(name="new")
+    client = old.client()
+    created = client.api("STREAM.CREATE.LOG", {"name": "LOG"})["created"]
+    client.api("STREAM.CREATE.ALL", {"name": "ALL", "sources": [{"name": "LOG"}]})
+    for _ in range(5):
+        client.js_pub("LOG", "x")
+    servers.eventually(lambda: client.api("STREAM.INFO.ALL")["state"]["messages"] == 5, 20, "the copies")
+    client.api("STREAM.PURGE.ALL")
+    told, _ = (copy := begin(env, old.port, new)).communicate(timeout=60)
+    assert copy.returncode == 0, told
+    client = new.client()
+    client.js_pub("LOG", "later")
+    servers.eventually(lambda: client.api("STREAM.INFO.ALL")["state"]["messages"], 20, "the next copy")
+    assert client.api("STREAM.INFO.ALL")["state"]["last_seq"] == 6
+    assert client.api("STREAM.INFO.LOG")["created"] == created
