@@ -14,6 +14,7 @@
 #include "broker/js/common/js.h"
 #include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/engine.h"
+#include "broker/js/policy_vote.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish.h"
 #include "broker/lame_duck.h"
@@ -229,6 +230,7 @@ static void open_engine(struct broker *b)
     eo.ctx = b;
     b->engine = b->peers.engine = engine_new(&eo);
     engine_start(b->engine);
+    policy_vote_configure(b->engine, o->policies, false);
 }
 
 static int open_monitor_port(struct broker *b, bool secure)
@@ -237,7 +239,7 @@ static int open_monitor_port(struct broker *b, bool secure)
     if (rc != 0)
         LOG_CODE(
             ERR, LOG_LISTEN, "Cannot listen on %s monitor port %d: %s; free it or choose another",
-            secure ? "https" : "http", secure ? b->o->https_port : b->o->http_port, err_text(rc));
+            secure && b->o->http_tls != NULL ? "https" : "http", secure ? b->o->https_port : b->o->http_port, err_text(rc));
     return rc;
 }
 
@@ -258,7 +260,8 @@ static int open_monitor(struct broker *b)
     monitor_start(&b->monitor);
     b->sys = sys_new(&b->monitor);
     int rc = b->o->http_port >= 0 ? open_monitor_port(b, false) : 0;
-    return rc != 0 || b->o->http_tls == NULL ? rc : open_monitor_port(b, true);
+    bool second = b->o->http_tls != NULL || b->o->monitor_host != NULL;
+    return rc != 0 || !second ? rc : open_monitor_port(b, true);
 }
 
 int broker_open(struct broker_options *o, const struct broker_parts *p, struct broker **out)
@@ -389,6 +392,7 @@ void broker_reload(struct broker *b)
     resolver_reload(b->resolver);
     sys_accounts(b->sys);
     apply_imports(b);
+    if (b->engine != NULL) policy_vote_configure(b->engine, b->o->policies, true);
     urls_renew(&b->urls);
     leaf_reload(b->leaf);
     leaf_exposure_log(b->o);

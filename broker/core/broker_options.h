@@ -117,6 +117,7 @@ struct broker_options {
     int64_t js_max_memory, js_max_file;
     bool js_limited; /* Whether js_storage_limits is filled in; it is what the config says. */
     struct server_limits js_storage_limits;
+    const char *policies; /* As JSON (store/state/config/policy.h); NULL for none. */
     const char *http_host;
     int http_port;              /* -1: off; 0: any */
     int https_port;             /* the same over http_tls */
@@ -129,6 +130,9 @@ struct broker_options {
      * /metrics. The version is what X-NATS-VERSION says; NULL: monitoring. A token is asked for by
      * /metrics; NULL: none. */
     const char *debug_version, *debug_token;
+    /* Beside a debug port, all endpoints are at this host's https_port, with TLS only if there is
+     * http_tls. NULL: they are not. */
+    const char *monitor_host;
     bool backup_restricted; /* backup_users is set, perhaps to an empty list. */
     const char *const *backup_users;
     size_t backup_user_count;

@@ -36,6 +36,7 @@
 #include "broker/js/consumer/watchdog.h"
 #include "broker/js/engine_accounts.h"
 #include "broker/js/engine_frames.h"
+#include "broker/js/policy_vote.h"
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"
@@ -99,6 +100,7 @@ static void engine_turn(struct env_defer *d)
     /* A consumer that has just become due doesn't wait behind thousands that have a backlog. */
     scheduler_run_first(&e->deliveries, &e->dirty_consumers);
     copy_turn(e);
+    policy_vote_turn(e);
     engine_read_turn(e);
     if (e->expiry_dirty) clockwork_arm(e);
     pressure_update(e);
@@ -321,7 +323,8 @@ static void on_acked(void *ctx, struct consumer *c, enum ack_kind kind, stream_s
     struct engine *e = ctx;
     struct js_consumer *jc = c->engine;
     jc->active = env_mono(e->o.env);
-    if (kind == ACK_NAK || kind == ACK_PROGRESS || kind == ACK_UNSENT) redeliver_changed(jc, seq);
+    if (kind == ACK_NAK || kind == ACK_PROGRESS || kind == ACK_UNSENT || kind == ACK_QUEUED)
+        redeliver_changed(jc, seq);
     if (kind == ACK_EXHAUSTED) {
         advisory_max_deliver(jc, seq, (uint32_t)c->config.max_deliver);
     }
@@ -347,7 +350,7 @@ static void on_terminated(void *ctx,
 static void on_entry_done(void *ctx)
 {
     struct engine *e = ctx;
-    if (pressure_is_active(e)) engine_wake(e);
+    if (pressure_is_active(e) || policy_vote_due(e)) engine_wake(e);
     if (!list_empty(&e->reads)) engine_wake(e); /* They may have waited for the feature level. */
 }
 
@@ -407,6 +410,7 @@ static void tick_timer(struct env_timer *t)
     if (e->leads && state_level(e->o.state) >= LEVEL_STORAGE_LIMITS)
         engine_accounts_storage_limits(e);
     clockwork_tick(e);
+    policy_vote_turn(e);
     reply_rescue_tick(e);
     pressure_tick(e);
     receivers_drained(e->o.router); /* A receiver without room may have unsubscribed. */
@@ -452,6 +456,7 @@ struct engine *engine_new(const struct engine_options *o)
     map_init(&e->waitings, env_random(o->env), NULL);
     publish_init(e);
     clockwork_init(e);
+    policy_vote_init(e);
     pressure_init(e);
     unreadable_init(e);
     engine_read_init(e);

@@ -28,6 +28,7 @@ struct http {
     struct monitor *m;
     struct net *net;
     struct tls_conf *tls; /* NULL: plain */
+    bool debug;           /* It is the debug port of an ocis service. */
     struct sock_listener *sock;
     struct wheel *wheel;
     struct list conns;
@@ -83,7 +84,7 @@ static void conn_head(struct http_conn *c, int status, const char *type, const c
 {
     char head[640], debug[200] = "";
     const char *version = c->http->m->o->debug_version;
-    if (version != NULL)
+    if (c->http->debug)
         snprintf(debug, sizeof debug,
                  "X-NATS-VERSION: %.64s\r\nCache-Control: no-cache, no-store, max-age=0\r\n",
                  version);
@@ -280,8 +281,8 @@ static void conn_route(struct http_conn *c)
     struct text query = {c->url + url.field_data[UF_QUERY].off, url.field_data[UF_QUERY].len};
     struct monitor *m = c->http->m;
     const struct monitor_row *row = monitor_find(strip_base(m, path), false);
-    if (m->o->debug_version != NULL && debug_answered(c, path, row)) return;
-    if (row == NULL || !monitor_serves(m, row)) {
+    if (c->http->debug && debug_answered(c, path, row)) return;
+    if (row == NULL || (c->http->debug && !monitor_serves(m, row))) {
         answer_plain(c, 404, "404 page not found");
         return;
     }
@@ -495,6 +496,8 @@ int http_open(struct monitor *m, struct net *net, bool secure, struct http **out
     const char *host = m->o->http_host != NULL ? m->o->http_host : m->o->host;
     struct http *h = check_alloc(sizeof *h);
     *h = (struct http){.m = m, .net = net, .tls = secure ? m->o->http_tls : NULL};
+    if (secure && m->o->monitor_host != NULL) host = m->o->monitor_host;
+    h->debug = !secure && m->o->debug_version != NULL;
     list_init(&h->conns);
     int port = secure ? m->o->https_port : m->o->http_port;
     int rc = net->ops->listen(net, host, &port, on_accepted, h, &h->sock);
@@ -503,10 +506,10 @@ int http_open(struct monitor *m, struct net *net, bool secure, struct http **out
         return rc;
     }
     h->wheel = wheel_new(m->env);
-    *(secure ? &m->https_port : &m->http_port) = port;
+    *(h->tls != NULL ? &m->https_port : &m->http_port) = port;
     m->current = (struct current){
         .env = m->env, .group = m->parts->group, .self = m->parts->self, .reports = m->reports};
-    LOG(INF, "Starting http%s monitor on %s:%d", secure ? "s" : "", host, port);
+    LOG(INF, "Starting http%s monitor on %s:%d", h->tls != NULL ? "s" : "", host, port);
     *out = h;
     return 0;
 }

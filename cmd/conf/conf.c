@@ -13,6 +13,7 @@
 #include "cmd/conf/conf_links.h"
 #include "cmd/conf/conf_logins.h"
 #include "cmd/conf/conf_operator.h"
+#include "cmd/conf/conf_policies.h"
 #include "cmd/conf/conf_store_key.h"
 #include "cmd/conf/conf_tls.h"
 #include "store/base/err.h"
@@ -380,6 +381,7 @@ int conf_finish(struct conf *c)
     warn_unserved(c, "gateway", c->gateway.given);
     finish_websocket(c);
     conf_links_check(c);
+    conf_policies_finish(c);
     conf_tls_finish(c);
     return c->errors == 0 ? 0 : E_INVAL;
 }

@@ -220,6 +220,7 @@ struct conf {
     const struct conf_node *default_js_domain;
     struct conf_unserved mqtt, gateway;
     const struct conf_node *mappings;
+    const struct conf_node *profile, *policies;
     struct conf_texts operators; /* JWTs, or files with them */
     struct conf_texts trusted_keys, pinned_accounts;
     const struct conf_node *resolver, *resolver_preload;

@@ -71,6 +71,7 @@ void conf_apply_limits(const struct conf *c, struct node_options *node)
     o->tags = c->server_tags.at;
     o->tag_count = c->server_tags.count;
     o->js_limited = true;
+    o->policies = c->node.broker.policies;
     o->js_storage_limits = (struct server_limits){.memory_bytes = c->jetstream.max_memory,
                                                   .file_bytes = c->jetstream.max_storage};
     /* Without a value it stays what it was at the start: a share of what is free. */

@@ -147,6 +147,11 @@ static bool quoted_size(const char *text, int64_t *out)
     return !__builtin_mul_overflow(value, INT64_C(1) << (10 * (at - letters + 1)), out);
 }
 
+bool conf_value_size(struct conf *c, const struct conf_node *n, int64_t *out)
+{
+    return (n->quoted && quoted_size(n->text, out)) || conf_value_i64(c, n, out);
+}
+
 bool conf_value_duration(const char *text, int64_t *ns)
 {
     char *unit = NULL;
@@ -307,8 +312,7 @@ static void set_value(struct conf *c, const struct conf_key *k, const struct con
         if (conf_value_i64(c, n, to)) check_bounds(c, k, n, to);
         break;
     case CONF_T_SIZE:
-        if ((n->quoted && quoted_size(n->text, to)) || conf_value_i64(c, n, to))
-            check_bounds(c, k, n, to);
+        if (conf_value_size(c, n, to)) check_bounds(c, k, n, to);
         break;
     case CONF_T_NS:
         if (conf_value_ns(c, n, to)) check_bounds(c, k, n, to);

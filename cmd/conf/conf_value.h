@@ -31,6 +31,7 @@ bool conf_value_expect(struct conf *c, const struct conf_node *n, enum conf_kind
 bool conf_value_text(struct conf *c, const struct conf_node *n, const char **out);
 bool conf_value_bool(struct conf *c, const struct conf_node *n, bool *out);
 bool conf_value_i64(struct conf *c, const struct conf_node *n, int64_t *out);
+bool conf_value_size(struct conf *c, const struct conf_node *n, int64_t *out);
 bool conf_value_ns(struct conf *c, const struct conf_node *n, int64_t *out);
 bool conf_value_texts(struct conf *c, const struct conf_node *n, struct conf_texts *out);
 /* host:port, [v6]:port, :port, port; *host stays as it was when there is none. */

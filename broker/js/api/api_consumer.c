@@ -20,8 +20,8 @@
 #include "broker/js/consumer/push.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/json_in.h"
-#include "store/state/config/consumer_metadata.h"
 #include "store/state/config/fields.h"
+#include "store/state/config/setting_keys.h"
 
 #define CONSUMER_READS_PER_LOOK 4 /* A scan passes so many messages in the time of one look. */
 #define CONSUMER_NAME_CHARS 8
@@ -161,7 +161,7 @@ metadata_admit(const struct api_call *c, const struct consumer_config *to, struc
 {
     if (same_metadata(c, to)) return 0;
     if (to->dead_letter.bytes == 0 || permissions_publish(c->rights, to->dead_letter))
-        return consumer_metadata_check(to, error);
+        return setting_keys_check(SETTING_OF_CONSUMER, to, error);
     return fields_fail(error, JS_CONSUMER_INVALID_POLICY,
                        "metadata key " METADATA_DEAD_LETTER " needs the permission to publish to "
                        "its subject, for a client of this account and node");
@@ -183,7 +183,8 @@ static int consumer_propose(struct api_call *c,
                                        .level = consumer_config_level(config)};
     bool same = c->engine->disk_full && existing != NULL && consumer_config_equal(&existing->config, config);
     if (!same && !disk_room_config(c->engine, json.bytes)) return JS_STORAGE_RESOURCES_EXCEEDED;
-    if (!same_metadata(c, config) && (config->dead_letter.bytes != 0 || config->max_per_subject != 0))
+    bool keyed = config->dead_letter.bytes != 0 || config->max_per_subject != 0;
+    if (keyed && !same_metadata(c, config) && command.level < LEVEL_KEY_ORDER)
         command.level = LEVEL_KEY_ORDER;
     if (existing != NULL) {
         command.seen = existing->id;

@@ -222,6 +222,7 @@ struct js_client_role {
     bool untold;                 /* a new leader hasn't heard of them */
     uint64_t naks, naks_applied; /* for redelivery at once; in this order */
     struct js_acks acks;
+    struct member_queue *queue; /* NULL unless the consumer has gannet.extend_ack_wait. */
     struct router_watch watch; /* push: deliver subject */
     char *watch_subject;
     struct wheel_entry heartbeat;
@@ -340,6 +341,7 @@ struct engine {
     struct clockwork *expiry;
     struct deliver_ahead *ahead;
     struct engine_read_rounds *reading;
+    struct policy_voter *policies;
     struct pressure *pressure;
     struct publish_buffers *publishes;
     struct reply_rescue *rescue;

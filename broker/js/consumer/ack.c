@@ -13,6 +13,7 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
+#include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
@@ -271,6 +272,8 @@ static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const 
     struct text argument;
     enum ack_payload payload = ack_payload_parse(m->body, &argument);
     if (payload != ACK_PAYLOAD_PROGRESS) ack_extend_forget(jc, s->sseq);
+    if (payload != ACK_PAYLOAD_UNKNOWN)
+        member_queue_acked(jc, s->cseq, payload == ACK_PAYLOAD_PROGRESS);
     switch (payload) {
     case ACK_PAYLOAD_ACK:
         advisory_ack(jc, s->sseq);

@@ -7,6 +7,7 @@
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/clockwork.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/push.h"
@@ -83,6 +84,7 @@ void engine_consumer_end(struct js_consumer *jc)
     if (jc->push) push_close(jc);
     deliver_reset(jc);
     ack_free(jc);
+    member_queue_free(jc);
     unreadable_end(jc);
     struct wheel_entry *timers[] = {&jc->leader.redeliver, &jc->leader.pause, &jc->leader.idle,
                                     &jc->leader.pace, &jc->pin.timer};

@@ -6,6 +6,7 @@
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
+#include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
@@ -99,6 +100,7 @@ bool deliver_send(struct js_consumer *jc,
     if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
     size_t receivers = bare || pin.bytes != 0 ? deliver_more_headers(e, &out, bare, pin)
                                               : router_publish(e->o.router, &out);
+    if (receivers != 0) member_queue_sent(jc, it, to);
     ack_extend_sent(jc, it, limited);
     return receivers != 0;
 }

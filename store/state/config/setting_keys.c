@@ -37,6 +37,7 @@ const struct setting_key setting_keys[] = {
     {"max_ack_pending",                    CONSUMER(LIMIT, max_ack_pending),              1,        INT32_MAX,  SETTING_WITH_ACKS,     0},
     {"inactive_threshold",                 CONSUMER(TIMEOUT, inactive_threshold_ns),      MS(100),  CENTURY_NS, SETTING_ANY_ACKS,      0},
     {METADATA_DEAD_LETTER,                 CONSUMER(SUBJECT, dead_letter),                0,        0,          SETTING_WITH_ACKS,     0},
+    {METADATA_EXTEND,                      CONSUMER(FLAG, extend_ack_wait),               0,        0,          SETTING_WITH_ACKS,     LEVEL_POLICIES},
     /* With ack policy all, an ack would also settle earlier messages that were delivered after it. */
     {"gannet.max_ack_pending_per_subject", CONSUMER(COUNT, max_per_subject),              1,        INT32_MAX,  SETTING_EXPLICIT_ACKS, 0},
 };
