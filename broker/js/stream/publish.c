@@ -15,8 +15,8 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
-#include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/fast.h"
+#include "broker/js/stream/hold.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_survey.h"
@@ -33,6 +33,9 @@
 struct publish_buffers {
     struct list pool; /* struct publish, for reuse. */
     size_t pool_count;
+    struct hold hold;
+    struct list awaited;      /* struct publish without a result or a place, the oldest first. */
+    uint64_t subject_changes; /* The engine's count at the last publish_find_orphans. */
     struct writer ack; /* The PubAck that is being sent. */
 };
 
@@ -42,6 +45,9 @@ struct publish {
     struct js_stream *stream;
     struct account *account;
     struct front_request *request;
+    struct sender *from;
+    struct held *place; /* Its stream is deleted, and later messages wait for its result (hold.h). */
+    bool imported;
     struct trace *trace; /* hears what came of it */
     struct text tail; /* of the PubAck behind the sequence, owned; at NULL: nothing special */
     uint16_t ticket;  /* reply_note.h */
@@ -64,6 +70,10 @@ static struct publish *publish_new(struct js_stream *js, const struct message *m
     p->account = m->account;
     p->trace = trace_ref(m->trace);
     p->request = front_request_ref(m->request);
+    p->from = sender_ref(m->from);
+    p->place = NULL;
+    p->imported = m->imported;
+    list_push_back(&e->publishes->awaited, &p->node);
     p->ticket = reply_note_begin(e, m);
     p->reply_bytes = m->reply.bytes;
     if (m->reply.bytes != 0) memcpy(p->reply, m->reply.at, m->reply.bytes);
@@ -79,6 +89,9 @@ static void publish_free(struct publish *p)
     trace_release(p->trace);
     front_request_release(p->request);
     reply_note_end(e, p->ticket);
+    list_remove(&p->node);
+    if (p->place != NULL) hold_again(js, p->place, NULL);
+    sender_release(p->from);
     if (e->started && p->reply_bytes <= PUBLISH_REPLY_BYTES &&
         e->publishes->pool_count < PUBLISH_POOL_MAX) {
         list_push_front(&e->publishes->pool, &p->node);
@@ -93,6 +106,12 @@ void publish_init(struct engine *e)
 {
     e->publishes = arena_alloc(&e->parts, sizeof *e->publishes);
     list_init(&e->publishes->pool);
+    list_init(&e->publishes->awaited);
+}
+
+struct hold *publish_hold(const struct engine *e)
+{
+    return &e->publishes->hold;
 }
 
 void publish_pool_free(struct engine *e)
@@ -159,7 +178,8 @@ publish_traced(struct trace *trace, const struct js_stream *js, int code, const 
 static bool publish_again(struct publish *p, struct text command)
 {
     struct command_publish c;
-    if (p->account != p->stream->account || command.bytes == 0) return false;
+    struct engine *e = p->stream->engine;
+    if (e->o.cluster == NULL || p->account != p->stream->account || command.bytes == 0) return false;
     if (entry_get_publish(reader_of(command.at, command.bytes), &c) != 0) return false;
     struct message m = {.account = p->account,
                         .subject = c.subject,
@@ -167,8 +187,23 @@ static bool publish_again(struct publish *p, struct text command)
                         .header = c.header,
                         .body = c.body,
                         .request = p->request,
-                        .imported = true}; /* nobody knows any more what its client may do */
-    return engine_nobody(p->stream->engine, &m);
+                        .from = p->from,
+                        .imported = p->imported};
+    hold_again(p->stream, p->place != NULL ? p->place : hold_reserve(p->stream, p->from), &m);
+    p->place = NULL;
+    return true;
+}
+
+void publish_find_orphans(struct engine *e)
+{
+    struct publish_buffers *b = e->publishes;
+    if (b->subject_changes == e->subject_changes || e->o.cluster == NULL) return;
+    b->subject_changes = e->subject_changes;
+    LIST_FOREACH_SAFE (struct publish, p, &b->awaited, node) {
+        if (p->stream->stream != NULL) continue;
+        list_remove(&p->node);
+        p->place = hold_reserve(p->stream, p->from);
+    }
 }
 
 static void publish_done(struct proposal *proposal, const void *result)
@@ -387,20 +422,27 @@ static void publish_take(struct js_stream *js, const struct message *m)
     }
 }
 
-bool publish_deliver(struct sub *s, const struct message *m)
+bool publish_receive(struct js_stream *js, const struct message *m)
 {
     /* A callout request holds a client's credentials, which no stream may store. */
     if (!sender_is_local(m->from) && text_equal(m->subject, TEXT(CALLOUT_SUBJECT))) return false;
     if (!m->imported || m->header.bytes == 0) {
-        publish_take(s->owner, m);
+        publish_take(js, m);
         return true;
     }
     struct message own = *m;
     struct writer scratch = {0};
     own.header = publish_anonymous(m->header, &scratch);
-    publish_take(s->owner, &own);
+    publish_take(js, &own);
     writer_free(&scratch);
     return true;
+}
+
+bool publish_deliver(struct sub *s, const struct message *m)
+{
+    struct js_stream *js = s->owner;
+    publish_find_orphans(js->engine);
+    return hold_behind(js, m) || publish_receive(js, m);
 }
 
 void publish_disk_full(struct engine *e, bool full)

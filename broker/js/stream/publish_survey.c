@@ -5,6 +5,7 @@
 #include "broker/core/sender.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/stream/hold.h"
 #include "broker/js/stream/publish.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
@@ -115,7 +116,7 @@ bool publish_survey_begin(struct js_stream *js,
     struct engine *e = js->engine;
     struct js_account *ja = js->account->engine;
     /* A pause would not stop the messages that are held behind this one. */
-    if (ja == NULL || e->leader == 0 || e->retrying) return false;
+    if (ja == NULL || e->leader == 0 || hold_is_releasing(e)) return false;
     if (!search_is_long(js->stream, c->expect_subject) || !sender_pause(m->from)) return false;
     struct held_publish *h = check_alloc(sizeof *h);
     *h = (struct held_publish){.read.done = next_step,
