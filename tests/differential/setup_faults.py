@@ -40,6 +40,14 @@ def restart(world: World, at: str, node: int, kill: bool) -> None:
     world.settle()
 
 
+@feature(0.7, compared=False)
+def crash_hub(world: World) -> None:
+    """Kills all nodes of the hub at once, and starts them again."""
+    world.nodes["hub"].kill()
+    world.nodes["hub"].start()
+    world.settle()
+
+
 @feature(1, compared=False, then="publish", node=NODE)
 def lose_node(world: World, node: int) -> None:
     """Kills a voter of the hub until the next repair. The other two, if there are any, must notice."""

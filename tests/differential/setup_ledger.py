@@ -1,6 +1,8 @@
 """What the streams of a random set-up must hold, and the checks of that."""
 
+import base64
 import collections
+import contextlib
 import dataclasses
 import json
 import os
@@ -12,7 +14,8 @@ from setup_world import Inapplicable, Violation, World
 
 import natsraw
 
-BATCH = 500
+BATCH = 100
+NO_SUCH_MESSAGE = 10037
 SECRET = os.urandom(12).hex().encode()  # Each message has it, so that a check can search files for messages.
 
 
@@ -60,25 +63,25 @@ def body_of(number: int, size: int) -> bytes:
     return b"%d %s " % (number, SECRET) + os.urandom(size)
 
 
-def id_of(message: natsraw.Msg) -> int:
-    return int(message.data.split(b" ", 1)[0])
+def id_of(body: bytes) -> int:
+    return int(body.split(b" ", 1)[0])
 
 
 def read(client: natsraw.Client, name: str, timeout: float) -> list[Stored]:
-    """Returns all messages of a stream, without a consumer."""
-    found: list[Stored] = []
-    while True:
-        inbox, before = client.sub(client.new_inbox()), len(found)
-        request = {"seq": found[-1].seq + 1 if found else 1, "next_by_subj": ">", "batch": BATCH}
-        client.pub(f"$JS.API.DIRECT.GET.{name}", json.dumps(request), inbox.subject)
-        while (message := inbox.next(timeout)).status is None:
-            subject, seq = message.headers["Nats-Subject"][-1], message.headers["Nats-Sequence"][-1]
-            found.append(Stored(int(seq), subject, id_of(message)))
-        client.unsub(inbox)
-        if message.status not in (204, 404):
-            raise natsraw.NatsError(f"{name}: {message}")
-        if len(found) == before or message.header("Nats-Num-Pending") == "0":
-            return found
+    """Returns all messages of a stream. A consumer would change a work queue, and a mirror may answer a direct get."""
+    state = client.api(f"STREAM.INFO.{name}", timeout=timeout)["state"]
+    inbox, found = client.sub(client.new_inbox()), []
+    for first in range(state["first_seq"], state["last_seq"] + 1, BATCH) if state["messages"] else ():
+        sequences = range(first, min(first + BATCH, state["last_seq"] + 1))
+        for seq in sequences:
+            client.pub(f"$JS.API.STREAM.MSG.GET.{name}", json.dumps({"seq": seq}), inbox.subject)
+        for answer in (inbox.next(timeout).json() for _ in sequences):
+            if message := answer.get("message"):
+                found.append(Stored(message["seq"], message["subject"], id_of(base64.b64decode(message["data"][:24]))))
+            elif answer["error"]["err_code"] != NO_SUCH_MESSAGE:
+                raise natsraw.ApiError(answer["error"])
+    client.unsub(inbox)
+    return sorted(found)
 
 
 class Ledger:
@@ -91,7 +94,8 @@ class Ledger:
         self.redriven: collections.Counter[int] = collections.Counter()  # How often each may be stored again.
         self.dead: list[int] = []  # The messages that workers have terminated.
         self.lock = threading.Lock()
-        self.loads: list[Callable[[], None]] = []  # Each stops a publisher that runs in the background.
+        self.loads: list[Callable[[], None]] = []  # Each stops a client that runs in the background.
+        self.checks: list[Callable[[], None]] = []  # The next `verify` runs each of them once.
 
     def __getitem__(self, name: str) -> Stream:
         if name not in self.streams:
@@ -117,6 +121,20 @@ class Ledger:
                 for each in [stream] * stream.keeps + stream.copies:
                     each.owed |= {number} if each.takes(self.subjects[number]) else set()
 
+    def in_background(self, connect: Callable[[], natsraw.Client], turn: Callable[[natsraw.Client], Any]) -> None:
+        """Repeats a client's work until `stop_loads`, and connects again as a client library does."""
+        stop = threading.Event()
+
+        def run() -> None:
+            while not stop.wait(0.05):
+                with contextlib.suppress(natsraw.NatsError, OSError), connect() as client:
+                    while not stop.wait(0.05) and not client.closed:
+                        turn(client)
+
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        self.loads.append(lambda: (stop.set(), thread.join()))
+
     def stop_loads(self) -> None:
         while self.loads:
             self.loads.pop()()
@@ -126,6 +144,10 @@ class Ledger:
 
     def lack(self, stream: Stream) -> str | None:
         """Returns what the stream has yet to store or expire. Raises a Violation for what waiting cannot mend."""
+        if stream.origin:  # Spares reading a copy again and again while it catches up.
+            info = self.world.api(stream.site, f"STREAM.INFO.{stream.name}", account=stream.account)
+            if info["state"]["messages"] < len(stream.owed):
+                return f"{stream.name} has {info['state']['messages']} of {len(stream.owed)}"
         counts = collections.Counter(each.id for each in self.read(stream))
         what = "a copy" if stream.origin else "a stream"
         if doubled := [number for number, count in counts.items() if count > 1 + self.redriven[number]]:
@@ -148,6 +170,8 @@ class Ledger:
             if stream.origin and stream.config.get("discard") == "new":
                 stream.config |= {"max_msgs": -1, "discard": "old"}
                 world.api(stream.site, f"STREAM.UPDATE.{stream.name}", stream.config, stream.account)
+        while self.checks:
+            self.checks.pop()()
         for stream in self.streams.values():
             try:
                 world.until("a stream is stuck", lambda s=stream: self.lack(s))

@@ -18,6 +18,7 @@ PATTERNS = ["news.>", "help.>", "own.>", "from.>"]
 PURGES = ["$JS.API.STREAM.PURGE.*", "$JS.hub.API.STREAM.PURGE.*"]
 COPIES_MAX = 32  # Imports at several sites can give a subscriber a message several times, but not this often.
 STORE_KEY = "0123456789abcdef0123456789abcdef"
+JETSTREAM_KEYS = {"key": STORE_KEY, "read_leases": True, "deferred_sync": "10s"}
 
 
 def other(account: str) -> str:
@@ -28,13 +29,13 @@ def other(account: str) -> str:
     0,
     setting=True,
     nodes=["1", "3", "3+plain", "3+remote", "1", "1"],
-    jetstream=[None, "key", "read_leases", None],
+    jetstream=[None, *JETSTREAM_KEYS, None],
 )
 def hub(sites: Sites, nodes: str, jetstream: str | None) -> None:
     """The first step of every script. A fourth node has no JetStream, or is a second site."""
     sites["hub"] = Site.new("hub", "hub", size=int(nodes[0]), further=nodes[2:])
-    if jetstream:
-        sites["hub"].config["jetstream"][jetstream] = STORE_KEY if jetstream == "key" else True
+    if jetstream and (jetstream != "deferred_sync" or nodes == "1"):
+        sites["hub"].config["jetstream"][jetstream] = JETSTREAM_KEYS[jetstream]
 
 
 @feature(0, setting=True, accounts=["A", "AB"])
@@ -66,8 +67,9 @@ def dial_back(sites: Sites, leaf: str) -> None:
 def share(sites: Sites, name: str, at: str, kind: str, exporter: str) -> None:
     """One account exports `news.>` as a stream or `help.>` as a service, and the other imports it."""
     site, member, subject = sites[at], *(("service", "help.>") if kind == "service" else ("stream", "news.>"))
-    if any(each.get(member, {}).get("subject") == subject for each in site.account(exporter).get("imports", ())):
-        raise Inapplicable  # A config with a cycle of imports is refused.
+    earlier = [each for account in ACCOUNTS for each in site.account(account).get("imports", ())]
+    if any(each.get(member, {}).get("subject") == subject for each in earlier):
+        raise Inapplicable  # A config with a repeated import, or a cycle of them, is refused.
     add_once(site.account(exporter), "exports", {member: subject})
     imported = {member: {"account": exporter, "subject": subject}} | ({"prefix": "from"} if kind == "prefixed" else {})
     add_once(site.account(other(exporter)), "imports", imported)
@@ -154,7 +156,7 @@ def probe(
     to: str | None,
     readers: str,
     asks: bool,
-) -> dict[str, int]:
+) -> dict[str, int] | None:
     """Publishes one message, and counts its copies and answers. Both accounts subscribe at `to`, or everywhere."""
     imports = imports_of(world)
     if len({importer for importer, _ in imports}) > 1 and len(world.sites) > 1:
@@ -180,6 +182,9 @@ def probe(
             raise Violation("a subscriber gets a message twice", dict(got))
         with contextlib.suppress(natsraw.Closed):
             sender.flush(world.patience)
+        mapped = any("mappings" in site.account(name) for site in world.sites.values() for name in ACCOUNTS)
+        if readers == "group" and mapped and len(world.sites) > 1:
+            return None  # A nats-server sends a mapped message back over its link if a group subscribes there.
         return dict(got) | {"answered": any(message.data for message in answers.msgs)}
 
 

@@ -4,7 +4,6 @@ import collections
 import contextlib
 import functools
 import json
-import threading
 import time
 from typing import Any
 
@@ -62,7 +61,7 @@ def export_stream(world: World, stream: Stream, at: str) -> str:
 def stream(world: World, name: str, at: str, kind: str, first_seq: int) -> None:
     if f"{at}-copy" in world.sites:
         raise Inapplicable  # Two leaves answer for that domain.
-    config: dict[str, Any] = {"name": name, "subjects": [f"{name}.>"], "first_seq": first_seq}
+    config: dict[str, Any] = {"name": name, "subjects": [f"stored.{name}.>"], "first_seq": first_seq}
     config |= {"allow_direct": True, "allow_msg_ttl": True}
     if kind == "bucket":
         config |= {"name": f"KV_{name}", "subjects": [f"$KV.{name}.>"], "max_msgs_per_subject": 1, "discard": "new"}
@@ -225,21 +224,52 @@ def unknown(world: World, stream: Stream, at: str) -> bool:
 
 @feature(1.5, compared=False, stream=STREAM, at=PLACE, node=NODE)
 def load(world: World, stream: str, at: str, node: int) -> None:
-    """Publishes in the background during the next steps, and connects again as a client library does."""
-    target, stop = world.ledger[stream], threading.Event()
+    """Publishes in the background during the next steps."""
+    target = world.ledger[stream]
     if target.is_bucket:
         raise Inapplicable  # A value without an ack may overtake a later one.
-
-    def run() -> None:
-        while not stop.wait(0.05):
-            with contextlib.suppress(natsraw.NatsError, OSError), world.node(at, node).login("A-free") as client:
-                while not stop.wait(0.05) and not client.closed:
-                    send(world, client, at, target, ["a", "b"], timeout=1)
-
-    thread = threading.Thread(target=run, daemon=True)
-    thread.start()
-    world.ledger.loads.append(lambda: (stop.set(), thread.join()))
+    connect = functools.partial(world.connect, at, node=node)
+    world.ledger.in_background(connect, lambda client: send(world, client, at, target, ["a", "b"], timeout=1))
     time.sleep(0.2)
+
+
+@feature(1.5, compared=False, then="load", stream=STREAM, at=PLACE, node=NODE, by_key=[False, True])
+def background_work(world: World, stream: str, at: str, node: int, by_key: bool) -> None:
+    """A worker pulls during the next steps. It misses no message, and gets none again after a confirmed ack."""
+    target, name = world.ledger[stream], f"worker{next(world.numbers)}"
+    if not target.keeps:
+        raise Inapplicable
+    config = {"durable_name": name, "ack_policy": "explicit", "ack_wait": 2 * SECOND}
+    config |= {"metadata": {"gannet.max_ack_pending_per_subject": "1"}} if by_key else {}
+    world.api(target.site, f"CONSUMER.CREATE.{target.name}.{name}", {"stream_name": target.name, "config": config})
+    got, confirmed, again = set(), set(), set()
+
+    def turn(client: natsraw.Client, prefix: str = api_prefix(world, target, at)) -> None:
+        inbox, before = client.sub(client.new_inbox()), set(confirmed)
+        request = {"batch": 20, "expires": SECOND // 10}
+        client.pub(f"{prefix}.CONSUMER.MSG.NEXT.{target.name}.{name}", json.dumps(request), inbox.subject)
+        for _ in range(request["batch"]):
+            if (message := inbox.next(2)).status:
+                break
+            seq = natsraw.ack_info(message)["stream_seq"]
+            got.add(id_of(message.data))
+            again.update({seq} & before)
+            client.double_ack(message, 2)
+            confirmed.add(seq)
+        client.unsub(inbox)
+
+    def lack() -> int:
+        turn(world.client(target.site), "$JS.API")
+        return len(target.owed - got)
+
+    def check() -> None:
+        world.until("a consumer skips messages", lack)
+        world.api(target.site, f"CONSUMER.DELETE.{target.name}.{name}")
+        if again:
+            raise Violation("a message comes again after its ack was confirmed", sorted(again)[:10])
+
+    world.ledger.in_background(functools.partial(world.connect, at, node=node), turn)
+    world.ledger.checks.append(check)
 
 
 @feature(1, stream=STREAM, at=PLACE, node=NODE, user=["free", "limited"], domain=[False, True])
@@ -337,7 +367,7 @@ def consume(
                 break
             message = inbox.msgs.popleft()
             if message.status is None:
-                key = id_of(message), natsraw.ack_info(message)["stream_seq"]
+                key = id_of(message.data), natsraw.ack_info(message)["stream_seq"]
                 asked[0] -= 1
                 got[key] += 1
                 ends = fails and key[0] % 2 == 1

@@ -21,6 +21,9 @@ FAULTS: dict[str, list[str]] = {
     "A TTL such as .02m expires in a stream, but not in its mirror.": [
         "test_a_set_up_that_once_failed_holds[ttl_in_a_mirror]",
     ],
+    "A message circles between a hub and a leaf that import the same subject in opposite directions.": [
+        "test_a_set_up_that_once_failed_holds[request_circles]",
+    ],
 }
 
 
