@@ -310,6 +310,7 @@ static void conn_remember(struct conn *c)
         .tls_version = c->tls_version,
         .tls_cipher = c->tls_cipher,
         .websocket = c->websocket,
+        .link = c->kind != NULL,
     };
     (void)snprintf(closed.address, sizeof closed.address, "%s", c->address);
     (void)snprintf(closed.name, sizeof closed.name, "%s", c->name);
@@ -384,7 +385,7 @@ void conn_closed(struct sock *s, int rc, bool reset)
     }
     conn_close(c);
     c->sock = NULL;
-    if (c->kind == NULL) conn_remember(c);
+    conn_remember(c);
     bool told = (c->connected && !c->dialled) || c->reason == CLOSE_AUTH_VIOLATION;
     if (told && c->listener->o.client != NULL) {
         c->listener->o.client(c->listener->o.ctx, c, false);

@@ -47,7 +47,7 @@ struct closed_conn {
     uint32_t subs;
     enum close_reason reason;
     const char *tls_version, *tls_cipher; /* NULL: it wasn't encrypted */
-    bool websocket;
+    bool websocket, link;
     char address[64], name[64], lang[16], version[24], user[64], account[64];
 };
 

@@ -44,3 +44,8 @@ void imports_apply(struct imports *i, struct accounts *accounts);
 /* Follows a reply subject back through this node's imports. Returns the requester's own inbox, which
  * is valid until the next publish, and sets `account` to the requester's. */
 struct text imports_requester(struct account **account, struct text reply);
+/* Returns the importing account if the subscription is a stream's import, and otherwise NULL. */
+struct account *imports_stream_target(const struct sub *s);
+/* Returns the filter for the messages that this import would bring to `filter`, as the exporting
+ * account names them. It may lie in `room`, of LIMIT_SUBJECT_BYTES. Empty: there are none. */
+struct text imports_stream_source(const struct sub *s, struct text filter, char *room);

@@ -259,9 +259,14 @@ void ingress_publish(const struct ingress *in,
     if (traced) trace_release(e.m.trace);
 }
 
-size_t ingress_import(const struct ingress *in, const struct message *m, enum ingress_import kind)
+size_t ingress_import(const struct ingress *in,
+                      const struct message *m,
+                      enum ingress_import kind,
+                      const struct router_inbound *inbound)
 {
-    static const struct ingress_arrival from_import;
+    struct router_inbound limits = inbound != NULL ? *inbound : (struct router_inbound){0};
+    limits.alone = false; /* The 503 is a matter of the first account. */
+    const struct ingress_arrival from_import = {.inbound = inbound != NULL ? &limits : NULL};
     char room[LIMIT_SUBJECT_BYTES];
     CHECK(m->imported);
     struct entry e = {.in = in, .way = &ways[kind], .arrival = &from_import, .m = *m};

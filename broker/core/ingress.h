@@ -42,5 +42,9 @@ void ingress_publish(const struct ingress *in,
 enum ingress_import { INGRESS_REQUEST = SENDER_KINDS, INGRESS_ANSWER, INGRESS_STREAM };
 
 /* Admits a message that an import has brought from another account to m->account. It keeps its
- * sender and its trace. Returns the number of deliveries. */
-size_t ingress_import(const struct ingress *in, const struct message *m, enum ingress_import kind);
+ * sender and its trace, and the limits of its link unless `inbound` is NULL. Returns the number of
+ * deliveries. */
+size_t ingress_import(const struct ingress *in,
+                      const struct message *m,
+                      enum ingress_import kind,
+                      const struct router_inbound *inbound);

@@ -217,6 +217,21 @@ static size_t router_plain(struct matches *m, const struct message *msg, bool ro
     return delivered;
 }
 
+static size_t
+router_plain_inbound(struct matches *m, const struct message *msg, const struct router_inbound *in)
+{
+    size_t delivered = 0;
+    for (size_t i = 0; i < m->sub_count; i++) {
+        struct sub *s = m->subs[i];
+        if (s != NULL && s->deliver_inbound != NULL) {
+            delivered += s->deliver_inbound(s, msg, in);
+        } else if (s != NULL && (in->shared || !sub_hidden(s))) {
+            delivered += s->deliver(s, msg);
+        }
+    }
+    return delivered;
+}
+
 /* One member of the group that takes it, beginning anywhere. */
 static bool router_member(struct router *r,
                           struct matches *m,
@@ -384,7 +399,7 @@ router_publish_inbound(struct router *r, const struct message *msg, const struct
     if (msg->again) return router_again(r, m, msg);
     size_t base = r->choice_count, served = r->served_count;
     size_t peers = in != NULL && in->local ? 0 : m->peer_count;
-    size_t delivered = router_plain(m, msg, in != NULL && !in->shared);
+    size_t delivered = in != NULL ? router_plain_inbound(m, msg, in) : router_plain(m, msg, false);
     for (uint32_t i = 0; i < m->group_count; i++)
         delivered += router_group(r, m, i, msg, in);
     if (msg->account->leaf != NULL) {

@@ -63,6 +63,7 @@ static inline bool router_for_engine(struct text queue)
     return text_equal(queue, ROUTER_ENGINE) || text_equal(queue, ROUTER_ENGINE_ALONE);
 }
 struct router_ask;
+struct router_inbound;
 struct sub {
     struct account *account;
     struct text subject, queue; /* owned by the subscriber; queue empty: none */
@@ -73,6 +74,8 @@ struct sub {
     bool (*deliver)(struct sub *s, const struct message *m);
     /* Returns false if JetStream must wait before it sends more (receivers_wait). NULL: never. */
     bool (*has_room)(struct sub *s);
+    /* Takes the place of `deliver` for a message from a link, whatever `in` says. May be NULL. */
+    bool (*deliver_inbound)(struct sub *s, const struct message *m, const struct router_inbound *in);
     /* Passes messages on: who listens behind it is asked (router_ask), itself counts not. NULL: it listens itself. */
     void (*interest)(struct sub *s, struct text subject, struct router_ask *ask);
     void *owner;
@@ -192,7 +195,7 @@ void router_interest_each(struct router *r, void (*each)(void *ctx, struct accou
 struct router_inbound {
     struct text groups; /* The only queue groups that get it, separated by blanks. */
     bool local;         /* Peers don't get it: each has a link of its own. */
-    bool shared;        /* The subscriptions that every node has get it: the engine's and imports. */
+    bool shared;        /* The subscriptions that every node has get it: the engine's and service imports. */
     bool alone;         /* Nobody got it on the other side. */
 };
 /* In place of the groups' names: all of them. No link can name a group so. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/core/sender.h"
 #include "store/base/codec/header.h"
 #include "store/base/env.h"
 
@@ -15,7 +16,7 @@
 
 #define TRACE_PARENT_BYTES 55      /* version, trace, parent and flags, in hex with dashes */
 
-enum trace_kind { TRACE_CLIENT = 0, TRACE_NODE = 1 }; /* as connections are numbered */
+enum trace_kind { TRACE_CLIENT = 0, TRACE_NODE = 1, TRACE_LINK = 4 }; /* as connections are numbered */
 
 struct trace {
     const struct tracer *tracer;
@@ -23,6 +24,7 @@ struct trace {
     unsigned refs;
     bool only;
     uint32_t hops;
+    char hop[TRACE_HOP_BYTES]; /* By which the message came here; empty on the first server. */
     struct json_out request, events;
     struct writer subject; /* that it has now */
     size_t dest_bytes;
@@ -33,7 +35,7 @@ struct trace {
 
 struct text trace_dest(struct text header)
 {
-    static const char name[] = "Nats-Trace-Dest";
+    static const char name[] = TRACE_DEST;
     if (memmem(header.at, header.bytes, name, sizeof name - 1) == NULL) return (struct text){0};
     return header_find(header, name);
 }
@@ -64,7 +66,7 @@ static void put_headers(struct json_out *j, struct text block)
     size_t count = 0;
     block = header_fields(block);
     while (count < TRACE_HEADERS_MAX && header_next(&block, &lines[count]))
-        count += lines[count].name.bytes != 0;
+        count += lines[count].name.bytes != 0 && !text_equal(lines[count].name, TEXT(TRACE_HOP));
     for (size_t i = 0; i < count; i++) {
         bool seen = false;
         for (size_t k = 0; k < i && !seen; k++)
@@ -80,16 +82,14 @@ static void put_headers(struct json_out *j, struct text block)
     }
 }
 
-static void put_request(struct json_out *j, const struct message *m, uint32_t hop)
+static void put_request(struct json_out *j, const struct message *m, const char *hop)
 {
-    char text[16];
     json_out_begin(j);
     json_out_object(j, "header");
     put_headers(j, m->header);
-    if (hop != 0) {
-        (void)snprintf(text, sizeof text, "%u", (unsigned)hop);
-        json_out_array(j, "Nats-Trace-Hop");
-        json_out_string(j, NULL, text);
+    if (hop[0] != '\0') {
+        json_out_array(j, TRACE_HOP);
+        json_out_string(j, NULL, hop);
         json_out_array_end(j);
     }
     json_out_object_end(j);
@@ -113,11 +113,22 @@ static void put_client(struct trace *t, const struct conn *c)
     t->tracer->client(t->tracer->ctx, c, &t->events);
 }
 
-static void put_node(struct trace *t, const char *name)
+static void put_server(struct trace *t, enum trace_kind kind, uint64_t cid, const char *name)
 {
-    json_out_u64(&t->events, "kind", TRACE_NODE);
-    json_out_u64(&t->events, "cid", 0);
+    json_out_u64(&t->events, "kind", kind);
+    json_out_u64(&t->events, "cid", cid);
     json_out_string(&t->events, "name", name);
+}
+
+/* Writes the hop that follows `before` as its nth; with 0, `before` itself. */
+static void hop_write(char *out, struct text before, uint32_t nth)
+{
+    const size_t most = TRACE_HOP_BYTES - sizeof ".4294967295";
+    char *to = out;
+    (void)text_copy_to(&to, (struct text){before.at, before.bytes < most ? before.bytes : most});
+    if (nth != 0 && to != out) *to++ = '.';
+    if (nth != 0) to += text_put_u64(to, nth);
+    *to = '\0';
 }
 
 void trace_moved(struct trace *t,
@@ -158,14 +169,29 @@ void trace_stored(struct trace *t, const char *stream, const char *error)
 
 uint32_t trace_relayed(struct trace *t, const char *peer)
 {
-    char hop[16];
+    char hop[TRACE_HOP_BYTES];
     if (t == NULL) return 0;
-    (void)snprintf(hop, sizeof hop, "%u", (unsigned)++t->hops);
+    hop_write(hop, text_of(t->hop), ++t->hops);
     if (!event(t, "eg")) return t->hops;
-    put_node(t, peer);
+    put_server(t, TRACE_NODE, 0, peer);
     json_out_string(&t->events, "hop", hop);
     json_out_object_end(&t->events);
     return t->hops;
+}
+
+void trace_linked(struct trace *t, const struct trace_link *to, const char *error, char *hop)
+{
+    if (t != NULL && error == NULL) hop_write(hop, text_of(t->hop), ++t->hops);
+    if (!event(t, "eg")) return;
+    put_server(t, TRACE_LINK, to->cid, to->name);
+    if (to->account != t->account) json_out_string(&t->events, "acc", to->account->name);
+    json_out_string(&t->events, error == NULL ? "hop" : "error", error == NULL ? hop : error);
+    json_out_object_end(&t->events);
+}
+
+bool trace_reports_to(const struct trace *t, const struct account *a)
+{
+    return t != NULL && t->account == a;
 }
 
 /* ---- life ---- */
@@ -183,14 +209,16 @@ struct trace *trace_new(const struct tracer *t,
     out->dest_bytes = dest.bytes;
     memcpy(out->dest, dest.at, dest.bytes);
     writer_put(&out->subject, m->subject.at, m->subject.bytes);
-    put_request(&out->request, m, from->hop);
+    if (from->peer != NULL) hop_write(out->hop, header_find(m->header, TRACE_HOP), from->hop);
+    put_request(&out->request, m, out->hop);
     json_out_new(&out->events);
     json_out_array(&out->events, NULL);
     (void)event(out, "in");
-    if (from->hop == 0)
+    if (from->peer == NULL) {
         put_client(out, from->conn);
-    else
-        put_node(out, from->peer);
+    } else {
+        put_server(out, from->hop != 0 ? TRACE_NODE : TRACE_LINK, m->from->id, from->peer);
+    }
     json_out_string(&out->events, "acc", m->account->name);
     json_out_text(&out->events, "subj", m->subject);
     if (from->error != NULL) json_out_string(&out->events, "error", from->error);

@@ -10,6 +10,10 @@
 #include "broker/core/router.h"
 #include "store/base/json_out.h"
 
+#define TRACE_DEST "Nats-Trace-Dest"
+#define TRACE_HOP "Nats-Trace-Hop"
+#define TRACE_HOP_BYTES 80 /* Of a hop such as "1.2.1", with its NUL. */
+
 struct trace;
 
 /* One of a node. Its router is NULL from when the broker stops: nothing is sent then. */
@@ -21,7 +25,8 @@ struct tracer {
     void (*client)(void *ctx, const struct conn *c, struct json_out *j);
     void *ctx;
 };
-/* Where the message came in: from a client, or, with a hop, from another node. */
+/* Where the message came in: from a client, or from the server `peer`. That is another node if
+ * there is a hop, and otherwise the other side of a link. */
 struct trace_origin {
     const struct conn *conn;
     const char *peer;
@@ -54,3 +59,13 @@ void trace_delivered(struct trace *t, const struct sub *s, const char *error);
 void trace_stored(struct trace *t, const char *stream, const char *error);
 /* Returns the hop that the other node has to be told. */
 uint32_t trace_relayed(struct trace *t, const char *peer);
+
+struct trace_link {
+    uint64_t cid;
+    const char *name;
+    const struct account *account;
+};
+/* Notes that the message goes over a link. Without an error, writes the hop for its header. */
+void trace_linked(struct trace *t, const struct trace_link *to, const char *error, char *hop);
+/* Returns whether the trace is published in this account; false with NULL. */
+bool trace_reports_to(const struct trace *t, const struct account *a);

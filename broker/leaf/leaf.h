@@ -22,6 +22,10 @@ struct leaf_parts {
     void *ctx;
 };
 
+struct leaf_traffic {
+    uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
+};
+
 struct leaf_stats {
     uint64_t links;   /* Links that are up, in standby too. */
     uint64_t opened;  /* Links that have come up. */
@@ -55,6 +59,8 @@ const struct leaf_stats *leaf_stats(const struct leaf *l);
 uint64_t leaf_remotes_down(const struct leaf *l);
 /* Returns the number of links that are up on this node in the account. */
 uint64_t leaf_account_links(const struct account *a);
+/* Returns what this node's links have carried in the account. */
+struct leaf_traffic leaf_account_traffic(const struct account *a);
 /* Returns the list of all links, by leaf_link.in_leaf. */
 const struct list *leaf_links(const struct leaf *l);
 

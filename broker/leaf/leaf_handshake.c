@@ -14,6 +14,7 @@
 #include "cluster/net/tls_conf.h"
 
 #define NAME_BYTES_MAX 255
+#define PROTOCOL_TRACES 3 /* From this version on, a server passes traces over its links. */
 
 /* ---- reading ---- */
 
@@ -27,7 +28,7 @@ struct greeting {
     struct text version, lang, gateway, nonce, gannet;
     bool headers, tls_required, info_on_connect, connect_info, acc_is_sys, ldm, is_hub, isolate;
     bool jetstream;
-    uint64_t client_id, max_payload;
+    uint64_t proto, protocol, client_id, max_payload;
     struct claims_texts leafnode_urls, deny_pub;
     struct claims_permission_body *import, *export;
     struct hello hello; /* Decoded from `gannet`. */
@@ -51,6 +52,7 @@ static const struct json_in_field greeting_rows[] = {
     JSON_IN(greeting, isolate, BOOL),         JSON_IN(greeting, client_id, U64),
     JSON_IN(greeting, max_payload, U64),      JSON_IN(greeting, leafnode_urls, TEXTS),
     JSON_IN(greeting, deny_pub, TEXTS),       JSON_IN(greeting, jetstream, BOOL),
+    JSON_IN(greeting, proto, U64),            JSON_IN(greeting, protocol, U64),
     JSON_IN(greeting, import, OBJECT, .table = &claims_permission_table),
     JSON_IN(greeting, export, OBJECT, .table = &claims_permission_table),
 };
@@ -77,6 +79,7 @@ static void keep_names(struct leaf_link *link, const struct greeting *g, struct 
     text_keep(&link->cluster, g->cluster.bytes != 0 ? g->cluster : name);
     text_keep(&link->domain, g->domain);
     link->jetstream = g->jetstream;
+    link->traces = g->proto >= PROTOCOL_TRACES || g->protocol >= PROTOCOL_TRACES;
     if (g->gannet.bytes != 0) text_keep(&link->hello, g->gannet);
 }
 
@@ -151,7 +154,7 @@ void leaf_handshake_write_info(struct conn *c, struct writer *w)
     write_server(c->link, &j);
     json_out_string(&j, "server_name", o->server_name);
     if (o->cluster_name != NULL) json_out_string(&j, "cluster", o->cluster_name);
-    json_out_i64(&j, "proto", 1);
+    json_out_i64(&j, "proto", PROTOCOL_TRACES);
     json_out_string(&j, "host", o->leaf.host);
     json_out_i64(&j, "port", l->port);
     json_out_u64(&j, "max_payload", c->limits.payload_bytes);
@@ -330,10 +333,13 @@ static void send_connect(struct leaf_link *link, struct text nonce)
     json_out_object(&j, NULL);
     write_server(link, &j);
     json_out_string(&j, "name", link->leaf->o->server_name);
-    /* A hub tells spokes apart by this name, and two fronts may have the same server_name. */
-    bool front = link->standby && link->leaf->o->cluster_name == NULL;
+    /* A hub tells spokes apart by this name, and two fronts may have the same server_name. A
+     * server that also listens must have the same name in both roles (leaf_loops.c). */
+    const struct broker_options *own = link->leaf->o;
+    bool front = link->standby && own->cluster_name == NULL && own->leaf.host == NULL;
     json_out_string(&j, "cluster",
                     front ? link->leaf->o->server_id : leaf_cluster_name(link->leaf));
+    json_out_i64(&j, "protocol", PROTOCOL_TRACES);
     json_out_string(&j, "compress_mode", "off");
     if (link->conn->account->jetstream) json_out_bool(&j, "jetstream", true);
     if (o->hub) json_out_bool(&j, "is_hub", true);

@@ -1,12 +1,14 @@
 /* leaf_impl.h - what the files of broker/leaf/ share. */
 #pragma once
 
+#include "broker/core/ingress.h"
 #include "broker/core/subject_cache.h"
 #include "broker/leaf/leaf_link.h"
 #include "store/base/limits.h"
 
 #define LEAF_LOOP_PREFIX "$LDS."
-#define LEAF_GROUPS_BYTES_MAX KIB(32) /* The names of one message's queue groups. */
+#define LEAF_LOOP_DELAY_NS (30 * NS_PER_S) /* As in nats-server. */
+#define LEAF_GROUPS_BYTES_MAX KIB(32)      /* The names of one message's queue groups. */
 #define LEAF_ACK_BYTES (LIMIT_SUBJECT_BYTES + LEAF_SITE_BYTES)
 #define LEAF_KEY_BYTES (2 * LIMIT_SUBJECT_BYTES + 1)
 
@@ -49,7 +51,8 @@ struct leaf_account {
     /* Interest behind links (leaf_paths.c). */
     struct list paths;
     struct map by_id;
-    size_t hub_paths; /* The number of paths with to_hub. */
+    struct mono last_opened; /* Of the newest path, which may have ended. */
+    size_t hub_paths;        /* The number of paths with to_hub. */
     struct subject_trie trie;
     struct subject_cache cache;
     struct matches *matches; /* For a subject that is not cached. */
@@ -58,6 +61,9 @@ struct leaf_account {
     struct list links;          /* This node's active links. */
     struct list wanted;
     struct map wanted_by_key, shares;
+    struct list feeds;    /* leaf_feed.in_importer: the streams that this account imports. */
+    struct list exported; /* leaf_feed.in_exporter; kept from this node's first active link on. */
+    bool has_had_link;
     struct writer mapped; /* The announced subjects of mappings, separated by blanks. */
     /* Names (leaf_rules.c). */
     char site[LEAF_SITE_BYTES];       /* This side's, for ack subjects on links. */
@@ -67,6 +73,7 @@ struct leaf_account {
     char group[32];             /* The queue group for what every node of this cluster has. */
     const char *default_domain; /* NULL: none. */
     uint64_t link_count;        /* This node's links that are up. */
+    struct leaf_traffic traffic;
     bool has_remote;
 };
 
@@ -117,6 +124,14 @@ void leaf_link_up(struct leaf_link *link);
 /* Ends the newest accepted links that exceed the account's limit. */
 void leaf_link_trim(struct leaf_account *la);
 void leaf_link_end_step(struct scheduler_task *task, struct list_node *item);
+
+/* ---- leaf_loops.c ---- */
+/* Checks a change of the interest behind a path, and ends a link that closes a loop. Returns false
+ * if the change must not be recorded. */
+bool leaf_loops_admit(struct leaf_path *p, struct text subject, bool announced);
+/* Refuses a link whose server has the name of an older link's, but another id. The server may have
+ * restarted, so the older link ends unless it answers a PING soon. */
+void leaf_loops_same_name(struct leaf_link *newer, struct leaf_link *older);
 
 /* ---- leaf_handshake.c ---- */
 void leaf_handshake_write_info(struct conn *c, struct writer *w);
@@ -173,6 +188,8 @@ void leaf_announce_sub(struct router_leaf *hooks, const struct sub *s, int chang
 void leaf_announce_path(const struct leaf_path *p, const struct leaf_sub *s, int64_t change);
 /* Adds all of the router's interest to the table, or subtracts that of a peer which is `gone`. */
 void leaf_announce_router(struct leaf_account *la, node_id gone);
+/* Counts the interest behind imports from now on. Call it before a link becomes active. */
+void leaf_announce_prepare(struct leaf_account *la);
 /* Sends all interest to a link that has become active: in steps, unless `at_once`. */
 void leaf_announce_start(struct leaf_link *link, bool at_once);
 void leaf_announce_step(struct scheduler_task *task, struct list_node *item);
@@ -183,6 +200,16 @@ void leaf_announce_step(struct scheduler_task *task, struct list_node *item);
 bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm);
 extern const struct sender_ops leaf_messages_sender;
 void leaf_messages_received(struct leaf_link *link, const struct parser_op *op, struct slice owner);
+
+/* ---- leaf_trace.c ---- */
+/* Notes the link in the message's trace, and sets the headers that make the other side go on with
+ * it or leave it alone. The caller releases *bytes. Returns false if the message must not be sent.
+ */
+bool leaf_trace_out(const struct leaf_link *link, struct message *m, struct slice *bytes);
+/* Sets `arrival` up for a message that the other side traces. */
+void leaf_trace_in(struct leaf_link *link,
+                   const struct message *m,
+                   struct ingress_arrival *arrival);
 
 /* ---- leaf_rules.c ---- */
 void leaf_rules_names(struct leaf_account *la);
@@ -202,6 +229,9 @@ struct text leaf_rules_ack_add_site(const struct leaf_account *la,
                                     const char *site,
                                     char *room);
 struct text leaf_rules_ack_remove_site(struct text subject, const char *site, char *room);
+/* A nats-server announces an import of acks with a filter that may be meant for either form.
+ * Returns that filter with the link's site in `room`; an empty text for any other filter. */
+struct text leaf_rules_ack_filter(const struct leaf_link *link, struct text filter, char *room);
 
 /* ---- leaf_peers.c ---- */
 void leaf_peers_tell_path(const struct leaf_path *p, bool up);

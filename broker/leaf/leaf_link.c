@@ -12,7 +12,6 @@
 #include "store/base/logger.h"
 
 #define ACTIVATE TEXT("ACTIVATE")
-#define LOOP_DELAY_NS (30 * NS_PER_S) /* As in nats-server. */
 #define INTEREST_WORK 4
 
 static void tell_moved(struct leaf_link *link)
@@ -81,6 +80,8 @@ static void link_detach(struct leaf_link *link)
     link->was_up = false;
     list_remove(&link->in_ending);
     list_remove(&link->in_announcing);
+    wheel_stop(&link->loop_grace);
+    wheel_stop(&link->probe);
     list_remove(&link->in_account);
     if (link->path != NULL) {
         leaf_peers_tell_path(link->path, false);
@@ -167,6 +168,7 @@ static void link_open_path(struct leaf_link *link, struct leaf_account *la)
                                           .holds = link->holds,
                                           .to_hub = link->to_hub,
                                           .passes_js = link->passes_js,
+                                          .traces = true,
                                           .accepted = !link->dialled};
     link->path = leaf_path_add(la, &description);
     link->conn->sender->kind = link->dialled     ? SENDER_DIALLED
@@ -181,14 +183,19 @@ void leaf_link_activate(struct leaf_link *link)
     if (link->state != LEAF_STANDBY) return;
     struct leaf_account *la = leaf_account_of(link->leaf, link->conn->account);
     LIST_FOREACH (struct leaf_link, older, &la->links, in_account) {
-        if (replaces(link, older))
-            leaf_link_end(older, CLOSE_DUPLICATE_LINK, close_reason_text(CLOSE_DUPLICATE_LINK));
+        if (older->state != LEAF_ACTIVE || !replaces(link, older)) continue;
+        if (!link->dialled && strcmp(link->id, older->id) != 0) {
+            leaf_loops_same_name(link, older);
+            return;
+        }
+        leaf_link_end(older, CLOSE_DUPLICATE_LINK, close_reason_text(CLOSE_DUPLICATE_LINK));
     }
     if (!link->dialled && account_is_full(la)) {
         leaf_link_end(link, CLOSE_MAX_ACCOUNT_CONNS, proto_error_text(PROTO_MAX_ACCOUNT_CONNS));
         return;
     }
     if (link->dialled && link->standby) leaf_send_extension(link, ACTIVATE, (struct text){0});
+    leaf_announce_prepare(la);
     link->state = LEAF_ACTIVE;
     link_open_path(link, la);
     list_push_back(&la->links, &link->in_account);
@@ -213,17 +220,6 @@ void leaf_link_up(struct leaf_link *link)
 
 /* ---- operations ---- */
 
-static void end_loop(struct leaf_link *link)
-{
-    char text[400];
-    if (link->dialer != NULL) link->dialer->delay_ns = LOOP_DELAY_NS;
-    (void)snprintf(
-        text, sizeof text,
-        "Loop detected for leafnode account=\"%s\". Delaying attempt to reconnect for 30s",
-        link->conn->account->name);
-    leaf_link_end(link, CLOSE_LINK_REFUSED, text);
-}
-
 static void op_interest(struct leaf_link *link, const struct parser_op *op)
 {
     struct leaf_path *p = link->path;
@@ -233,15 +229,13 @@ static void op_interest(struct leaf_link *link, const struct parser_op *op)
         leaf_link_end(link, CLOSE_LINK_REFUSED, "Invalid Subscription");
         return;
     }
-    if (op->max != 0 && text_equal(op->subject, text_of(p->account->loop_subject))) {
-        end_loop(link);
-        return;
-    }
     if (!leaf_rules_may_listen(link, op->subject)) return;
     struct text subject = op->subject;
     if (!link->passes_js) subject = leaf_rules_ack_add_site(p->account, subject, link->site, room);
     if (subject.bytes > LIMIT_SUBJECT_BYTES || op->queue.bytes > LIMIT_SUBJECT_BYTES) return;
     leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
+    subject = leaf_rules_ack_filter(link, op->subject, room);
+    if (subject.bytes != 0) leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
     const struct conn *c = link->conn;
     uint64_t each = (p->by_key.count + link->clients) / (link->clients + 1); /* Rounded up. */
     if (!c->dialled && each > conn_limit(UINT64_MAX, c->identity.max_subs, c->account->max_subs))
@@ -260,7 +254,7 @@ static void op_error(struct leaf_link *link, struct text line)
     (void)snprintf(text, sizeof text, "the other side says %.*s",
                    (int)(line.bytes < 280 ? line.bytes : 280), line.at);
     bool lasting = says(line, TEXT("Loop detected")) || says(line, TEXT("same cluster name"));
-    if (lasting && link->dialer != NULL) link->dialer->delay_ns = LOOP_DELAY_NS;
+    if (lasting && link->dialer != NULL) link->dialer->delay_ns = LEAF_LOOP_DELAY_NS;
     if (link->state == LEAF_ACTIVE && says(line, TEXT("maximum subscriptions"))) {
         conn_complain(link->conn, "%s", text);
         return;

@@ -28,9 +28,11 @@ struct leaf_path {
     uint64_t site;          /* A hash that is equal for links with the same interest behind them. */
     uint64_t holder;        /* The number by which deliveries name a front; 0: they do not. */
     bool holds;             /* As in struct leaf_link. */
+    struct mono opened;     /* When this node learned of the link. */
     bool to_hub;            /* The other side is the hub. */
     bool passes_js;         /* $JS.API, $KV and acks cross unchanged. */
     bool accepted;          /* The other side dialled. */
+    bool traces;            /* The node that holds it passes traces on. */
     bool shadowed;          /* Another path carries this node's messages to the same site. */
     bool gone;              /* The link has ended, and its subscriptions are being dropped. */
     struct map by_key;      /* The other side's interest: struct leaf_sub. */
@@ -68,6 +70,7 @@ struct leaf_link {
     char *id, *name, *cluster, *domain, *account;
     char *hello; /* Its "gannet" object as JSON; NULL: it is no Gannet. */
     bool lame_duck, jetstream;
+    bool traces;                 /* It reports on traced messages. */
     uint64_t nodes;              /* Nodes of its cluster that take links; 0: not known. */
     uint64_t payload_bytes_max;  /* 0: not known. */
     struct permissions *granted; /* A dialled link's permissions at the listener; NULL: all. */
@@ -82,7 +85,11 @@ struct leaf_link {
     bool was_up;                   /* It has reached STANDBY, and `moved` still has to hear DOWN. */
     bool explained;                /* The log has the reason for its end. */
     struct list_node *unannounced; /* The next entry of the first announcement; NULL: all sent. */
-    uint64_t dropped;              /* Messages that were too large or not permitted. */
+    struct wheel_entry
+        loop_grace;           /* Runs while this node's own $LDS subject has come back on it. */
+    struct wheel_entry probe; /* Runs while it has to answer the PING that was sent at `probed`. */
+    struct mono probed;
+    uint64_t dropped; /* Messages that were too large or not permitted. */
 };
 
 /* A message as a link carries it. */

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "broker/client/conn_sender.h"
+#include "broker/core/trace.h"
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
 #include "store/base/bug.h"
@@ -102,16 +103,30 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
     }
     link->leaf->stats.out_msgs++;
     link->leaf->stats.out_bytes += bytes;
+    link->path->account->traffic.out_msgs++;
+    link->path->account->traffic.out_bytes += bytes;
     put_message(link, lm, route, reply);
     return true;
 }
 
-bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm)
+static bool offer(struct leaf_link *link, const struct leaf_message *lm)
 {
     struct conn *from = sender_conn(lm->m.from);
     if (from != NULL) shares_wait_for(from, link->conn);
     return (link->extension != NULL && link->hooks->outgoing(link, lm)) ||
            leaf_send_message(link, lm);
+}
+
+bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm)
+{
+    if (lm->m.header.bytes == 0) return offer(link, lm);
+    struct leaf_message out = *lm;
+    struct slice bytes = {0};
+    if (!leaf_trace_out(link, &out.m, &bytes)) return true;
+    /* An extension would wait for the answer to a message that is only traced. */
+    bool sent = trace_only(out.m.trace) ? leaf_send_message(link, &out) : offer(link, &out);
+    slice_release(&bytes);
+    return sent;
 }
 
 void leaf_send_extension(struct leaf_link *link, struct text words, struct text payload)
@@ -139,6 +154,9 @@ static void on_arrived(struct sender *s, const struct message *m, const char *re
     }
     link->leaf->stats.in_msgs++;
     link->leaf->stats.in_bytes += m->header.bytes + m->body.bytes;
+    struct leaf_traffic *traffic = &leaf_account_of(link->leaf, m->account)->traffic;
+    traffic->in_msgs++;
+    traffic->in_bytes += m->header.bytes + m->body.bytes;
     if (refusal != NULL) drop(link, message_route(m), refusal);
 }
 
@@ -194,7 +212,8 @@ void leaf_receive_message(struct leaf_link *link, const struct leaf_message *lm)
                                       .shared =
                                           !grouped || text_has_word(lm->groups, text_of(la->group)),
                                       .alone = lm->alone};
-    const struct ingress_arrival arrival = {.refusal = wrong, .inbound = &in};
+    struct ingress_arrival arrival = {.refusal = wrong, .inbound = &in};
+    if (m.header.bytes != 0) leaf_trace_in(link, &m, &arrival);
     ingress_publish(c->listener->o.ingress, &m, &arrival);
 }
 

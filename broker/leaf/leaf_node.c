@@ -208,6 +208,12 @@ uint64_t leaf_account_links(const struct account *a)
     return a->leaf == NULL ? 0 : CONTAINER_OF(a->leaf, struct leaf_account, hooks)->link_count;
 }
 
+struct leaf_traffic leaf_account_traffic(const struct account *a)
+{
+    if (a->leaf == NULL) return (struct leaf_traffic){0};
+    return CONTAINER_OF(a->leaf, struct leaf_account, hooks)->traffic;
+}
+
 const struct list *leaf_links(const struct leaf *l)
 {
     return &l->links;

@@ -64,6 +64,7 @@ struct leaf_path *leaf_path_add(struct leaf_account *la, const struct leaf_path 
     struct leaf_path *p = check_alloc(sizeof *p);
     *p = *description;
     p->account = la;
+    p->opened = la->last_opened = env_mono(la->leaf->env);
     p->holder = p->holds ? leaf_path_holder(la->account, p->site) : 0;
     map_init(&p->by_key, env_random(la->leaf->env), sub_key);
     list_init(&p->subs);
@@ -152,6 +153,7 @@ void leaf_path_interest(struct leaf_path *p,
                         uint32_t members)
 {
     char room[LEAF_KEY_BYTES];
+    if (!leaf_loops_admit(p, subject, members != 0)) return;
     struct text key = leaf_key(subject, queue, room);
     struct leaf_sub *s = map_get(&p->by_key, key);
     if (s == NULL && members != 0) s = sub_new(p, key, subject.bytes);

@@ -20,7 +20,7 @@
 #define SUB TEXT(" sub ")
 #define URLS TEXT(" leaf urls")
 
-enum { FLAG_TO_HUB = 1, FLAG_PASSES_JS = 2, FLAG_ACCEPTED = 4, FLAG_HOLDS = 8 };
+enum { FLAG_TO_HUB = 1, FLAG_PASSES_JS = 2, FLAG_ACCEPTED = 4, FLAG_TRACES = 64, FLAG_HOLDS = 8 };
 
 struct leaf_peer_urls {
     struct list_node node;
@@ -59,7 +59,7 @@ void leaf_peers_tell_path(const struct leaf_path *p, bool up)
 {
     char words[64];
     int flags = (p->to_hub ? FLAG_TO_HUB : 0) | (p->passes_js ? FLAG_PASSES_JS : 0) |
-                (p->accepted ? FLAG_ACCEPTED : 0) | (p->holds ? FLAG_HOLDS : 0);
+                (p->accepted ? FLAG_ACCEPTED : 0) | FLAG_TRACES | (p->holds ? FLAG_HOLDS : 0);
     (void)snprintf(words, sizeof words, "%d %llu %llu", flags, (unsigned long long)p->cluster,
                    (unsigned long long)p->site);
     tell(p, LINK, text_of(words), up);
@@ -161,6 +161,7 @@ take_link(struct leaf_account *la, node_id peer, uint64_t id, const struct inter
         return;
     p.to_hub = (flags & FLAG_TO_HUB) != 0;
     p.passes_js = (flags & FLAG_PASSES_JS) != 0;
+    p.traces = (flags & FLAG_TRACES) != 0;
     p.accepted = (flags & FLAG_ACCEPTED) != 0;
     p.holds = (flags & FLAG_HOLDS) != 0;
     (void)leaf_path_add(la, &p);

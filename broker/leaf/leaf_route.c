@@ -34,13 +34,33 @@ static const struct matches *match(struct leaf_account *la, struct text subject)
     return m;
 }
 
+/* An import makes a message new to the cluster that it came from, but only a hub sends it back. If
+ * both sides did, imports in opposite directions would pass it around for ever. */
+static bool turns_back(const struct choice *c, const struct leaf_path *p)
+{
+    if (c->origin == NULL) return false;
+    bool same = p->cluster == c->origin->cluster;
+    if (c->m->imported) return same && (p->to_hub || c->origin->to_hub);
+    return same || (p->to_hub && c->origin->to_hub);
+}
+
+/* Returns whether an import takes the message from one hub to another. One node does that for the
+ * whole cluster, and for all queue groups (leaf_announce.c, `beyond`). */
+static bool joins_hubs(const struct choice *c, const struct leaf_path *p)
+{
+    return c->outcome->inbound != NULL && c->origin != NULL && c->origin->to_hub && p->to_hub;
+}
+
 static bool may_take(const struct choice *c, const struct leaf_path *p, struct text queue)
 {
     const struct router_inbound *in = c->outcome->inbound;
-    if (p->gone || p->shadowed) return false;
-    if (c->origin != NULL && (p->cluster == c->origin->cluster || (p->to_hub && c->origin->to_hub)))
-        return false;
-    if (in != NULL && in->local && p->link == NULL) return false;
+    if (p->gone || p->shadowed || turns_back(c, p)) return false;
+    if (joins_hubs(c, p)) {
+        if (!in->shared) return false;
+    } else if (in != NULL) {
+        if (in->local && p->link == NULL) return false;
+        if (queue.bytes != 0 && !router_inbound_serves(in, queue)) return false;
+    }
     if (c->stays && (!p->passes_js || (p->to_hub && c->engine))) return false;
     return p->link == NULL || leaf_may_send(p->link, c->route, queue);
 }
@@ -89,11 +109,9 @@ draw(const struct choice *c, const struct matches *m, const struct match_group *
 
 static void choose_groups(const struct choice *c, const struct matches *m)
 {
-    const struct router_inbound *in = c->outcome->inbound;
     for (const struct match_group *g = m->groups; g != NULL && g < m->groups + m->group_count;
          g++) {
         if (is_served(c->outcome, g->queue)) continue;
-        if (in != NULL && !router_inbound_serves(in, g->queue)) continue;
         struct leaf_path *p = c->m->placed ? draw(c, m, g, true) : NULL;
         if (p == NULL) p = draw(c, m, g, false);
         if (p == NULL) continue;
@@ -164,15 +182,15 @@ static size_t send_targets(struct leaf *l, struct leaf_message *lm, size_t first
     for (size_t i = first; i < end; i++) {
         const struct leaf_path *p = l->targets[i].path;
         *to_hub |= p->to_hub;
-        sent += p->link == NULL || trace_only(lm->m.trace);
+        sent += p->link == NULL;
     }
-    for (size_t i = first; i < end && !trace_only(lm->m.trace); i++) {
+    for (size_t i = first; i < end; i++) {
         const struct leaf_path *p = l->targets[i].path;
         if (p == NULL) continue;
         lm->groups = writer_all(&l->targets[i].groups);
         if (p->link != NULL) {
             sent += leaf_messages_send(p->link, lm);
-        } else {
+        } else if (p->traces || !trace_only(lm->m.trace)) {
             leaf_peers_relay(l, lm, i, end);
         }
     }
@@ -186,7 +204,7 @@ size_t leaf_route_publish(struct router_leaf *hooks,
 {
     struct leaf_account *la = CONTAINER_OF(hooks, struct leaf_account, hooks);
     struct leaf *l = la->leaf;
-    const struct conn *origin = m->imported ? NULL : sender_conn(m->from);
+    const struct conn *origin = sender_conn(m->from);
     const struct leaf_link *from = origin == NULL ? NULL : origin->link;
     char room[LIMIT_SUBJECT_BYTES];
     if (list_empty(&la->paths) && !la->has_remote) return 0;
@@ -209,6 +227,7 @@ size_t leaf_route_publish(struct router_leaf *hooks,
     lm.alone = l->target_count == first + 1 && is_alone(&c);
     bool to_hub = from != NULL && from->to_hub;
     size_t sent = send_targets(l, &lm, first, &to_hub);
+    if (trace_only(m->trace)) return sent;
     if (to_hub || !la->has_remote || l->extension.unsent == NULL) return sent;
     return sent + l->extension.unsent(l->extension.ctx, m, sent == 0 && !outcome->taken);
 }

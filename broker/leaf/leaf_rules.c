@@ -109,7 +109,20 @@ struct text leaf_rules_ack_remove_site(struct text subject, const char *site, ch
     if (!text_starts(subject, ACK) || subject.bytes > LEAF_ACK_BYTES) return subject;
     struct text rest = after(subject, ACK.bytes);
     if (!text_starts(rest, text_of(site))) return subject;
-    return ack_write(TEXT(""), after(rest, strlen(site)), room);
+    subject = ack_write(TEXT(""), after(rest, strlen(site)), room);
+    /* The long form may have further tokens, and the short one may not. */
+    struct text extra = subject_token_at(subject, SHORT_ACK_TOKENS);
+    if (extra.bytes != 0) subject.bytes = (size_t)(extra.at - subject.at) - 1;
+    return subject;
+}
+
+struct text leaf_rules_ack_filter(const struct leaf_link *link, struct text filter, char *room)
+{
+    bool open = text_starts(filter, ACK) && text_ends(filter, TEXT(".>")) &&
+                subject_token_count(filter) < SHORT_ACK_TOKENS;
+    if (!open || link->hello != NULL || link->passes_js) return (struct text){0};
+    if (filter.bytes + strlen(link->site) > LIMIT_SUBJECT_BYTES) return (struct text){0};
+    return ack_write(text_of(link->site), after(filter, ACK.bytes), room);
 }
 
 /* ---- JetStream ---- */

@@ -132,12 +132,12 @@ int accountz_answer(struct monitor *m, struct monitor_query *q, struct json_out 
     return 200;
 }
 
-/* Returns the next account that the request selects. Accounts without clients need `unused`. */
+/* Returns the next account that the request selects. Those without a connection need `unused`. */
 static struct account *stats_next(struct monitor *m, struct monitor_query *q, struct account *a)
 {
     bool unused = monitor_query_flag(q, "unused");
     while ((a = accounts_next(m->o->accounts, a)) != NULL) {
-        if (!unused && a->conns == 0) continue;
+        if (!unused && a->conns + leaf_account_links(a) == 0) continue;
         if (monitor_query_allows(q, "acc", a->name)) return a;
     }
     return NULL;
@@ -148,6 +148,17 @@ bool accountz_has_stats(struct monitor *m, struct monitor_query *q)
     return stats_next(m, q, NULL) != NULL;
 }
 
+static void write_traffic(const struct account *a, bool sent, struct json_out *j)
+{
+    const struct leaf_traffic links = leaf_account_traffic(a);
+    json_out_object(j, sent ? "sent" : "received");
+    json_out_u64(j, "msgs", sent ? a->out_msgs : a->in_msgs);
+    json_out_u64(j, "bytes", sent ? a->out_bytes : a->in_bytes);
+    monitor_traffic(j, "leafs", sent ? links.out_msgs : links.in_msgs,
+                    sent ? links.out_bytes : links.in_bytes);
+    json_out_object_end(j);
+}
+
 void accountz_write_stats(const struct account *a, struct json_out *j)
 {
     json_out_string(j, "acc", a->name);
@@ -156,8 +167,8 @@ void accountz_write_stats(const struct account *a, struct json_out *j)
     json_out_u64(j, "leafnodes", leaf_account_links(a));
     json_out_u64(j, "total_conns", a->conns + leaf_account_links(a));
     json_out_u64(j, "num_subscriptions", a->subs);
-    monitor_traffic(j, "sent", a->out_msgs, a->out_bytes);
-    monitor_traffic(j, "received", a->in_msgs, a->in_bytes);
+    write_traffic(a, true, j);
+    write_traffic(a, false, j);
     json_out_u64(j, "slow_consumers", a->slow_consumers);
 }
 

@@ -1,4 +1,4 @@
-/* connz.c - /connz: client connections, open ones or the last that closed. The sort keys of all
+/* connz.c - /connz: clients and leaf links, open ones or the last that closed. The sort keys of all
  * that pass the filters are gathered and sorted; then one page of connections is looked up again
  * and written. A connection that closes in between is left out. */
 #include <ctype.h>
@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "broker/leaf/leaf_link.h"
 #include "broker/monitor/common/conn_walk.h"
 #include "broker/monitor/monitor.h"
 #include "cluster/net/sock_tls.h"
@@ -13,12 +14,14 @@
 #include "store/base/array.h"
 #include "store/base/subject_match.h"
 
+#define LINK_SUBS_LISTED_MAX 10000 /* Of one leaf link, whose list is written in one piece. */
+
 struct connz_row {
     uint64_t cid;
     const struct conn *open; /* NULL: closed */
     const char *address, *name, *lang, *version, *user, *account;
     const char *tls_version, *tls_cipher; /* NULL: not encrypted */
-    bool tls_first, websocket;
+    bool tls_first, websocket, link;
     int64_t start_ns, last_ns, stop_ns; /* stop 0: open */
     uint64_t uptime_ns;
     uint64_t reason;                    /* enum close_reason */
@@ -91,6 +94,12 @@ static void gather(struct connz *z, struct connz_row r, size_t closed_index)
         .key = z->sort->down ? ~key : key, .cid = r.cid, .closed_index = closed_index};
 }
 
+/* Returns the interest behind a connection that is an active leaf link, or NULL. */
+static const struct leaf_path *path_of(const struct conn *c)
+{
+    return c->link == NULL ? NULL : c->link->path;
+}
+
 static struct connz_row open_row(const struct connz *z, const struct conn *c)
 {
     struct mono now = z->now;
@@ -117,7 +126,8 @@ static struct connz_row open_row(const struct connz *z, const struct conn *c)
         .out_msgs = c->out_msgs,
         .out_bytes = c->out_bytes,
         .stalls = c->stalls,
-        .subs = c->sub_count,
+        .subs = path_of(c) != NULL ? path_of(c)->by_key.count : c->sub_count,
+        .link = c->link != NULL,
     };
 }
 
@@ -145,7 +155,17 @@ static struct connz_row closed_row(const struct closed_conn *c)
         .out_msgs = c->out_msgs,
         .out_bytes = c->out_bytes,
         .subs = c->subs,
+        .link = c->link,
     };
+}
+
+static bool link_listens(struct connz *z, const struct leaf_path *p)
+{
+    LIST_FOREACH (const struct leaf_sub, s, &p->subs, sub.in_conn) {
+        z->rest.work += ANSWER_STEP_WORK;
+        if (subject_overlap(s->sub.subject, text_of(z->filter_subject))) return true;
+    }
+    return false;
 }
 
 static enum connz_phase step_open(struct connz *z, struct json_out *j)
@@ -153,7 +173,7 @@ static enum connz_phase step_open(struct connz *z, struct json_out *j)
     (void)j;
     const struct conn *c = conn_walk_next(&z->walk);
     if (c == NULL) return CONNZ_CLOSED;
-    if (z->filter_subject[0] == '\0') {
+    if (z->filter_subject[0] == '\0' || (path_of(c) != NULL && link_listens(z, path_of(c)))) {
         gather(z, open_row(z, c), SIZE_MAX);
         return CONNZ_OPEN;
     }
@@ -260,8 +280,8 @@ static void write_certificates(const struct conn *c, struct json_out *j)
 static void write_row(const struct connz *z, const struct connz_row *r, struct json_out *j)
 {
     json_out_u64(j, "cid", r->cid);
-    json_out_string(j, "kind", "Client");
-    json_out_string(j, "type", r->websocket ? "websocket" : "nats");
+    json_out_string(j, "kind", r->link ? "Leafnode" : "Client");
+    if (!r->link) json_out_string(j, "type", r->websocket ? "websocket" : "nats");
     write_address(r->address, j);
     write_times(z, r, j);
     json_out_u64(j, "pending_bytes", r->pending);
@@ -301,6 +321,24 @@ static bool find_row(const struct connz *z, const struct connz_entry *e, struct 
     return out->cid == e->cid;
 }
 
+static void write_link_subs(const struct connz *z, const struct leaf_path *p, struct json_out *j)
+{
+    size_t count = 0;
+    LIST_FOREACH (const struct leaf_sub, s, &p->subs, sub.in_conn) {
+        if (count++ == LINK_SUBS_LISTED_MAX) return;
+        if (z->subs == SUBS_NAMES) {
+            json_out_text(j, NULL, s->sub.subject);
+            continue;
+        }
+        json_out_object(j, NULL);
+        json_out_text(j, "subject", s->sub.subject);
+        if (s->sub.queue.bytes != 0) json_out_text(j, "qgroup", s->sub.queue);
+        json_out_text(j, "sid", s->key);
+        json_out_u64(j, "cid", p->id);
+        json_out_object_end(j);
+    }
+}
+
 static enum connz_phase step_row(struct connz *z, struct json_out *j)
 {
     struct connz_row r = {0};
@@ -318,6 +356,7 @@ static enum connz_phase step_row(struct connz *z, struct json_out *j)
         return CONNZ_ROW;
     }
     json_out_array(j, z->subs == SUBS_DETAIL ? "subscriptions_list_detail" : "subscriptions_list");
+    if (path_of(r.open) != NULL) write_link_subs(z, path_of(r.open), j);
     conn_walk_subs(&z->walk, r.open);
     return CONNZ_SUBS;
 }

@@ -1,4 +1,5 @@
 /* statsz.c - the member "statsz" of $SYS.REQ.SERVER.PING answers and of the periodic event. */
+#include "broker/leaf/leaf.h"
 #include "broker/monitor/monitor.h"
 
 static void write_statsz_routes(struct monitor *m, struct json_out *j)
@@ -26,6 +27,7 @@ static void write_statsz_routes(struct monitor *m, struct json_out *j)
 void statsz_write(struct monitor *m, struct json_out *j)
 {
     const struct listener_stats *l = &m->listener->stats;
+    const struct leaf_stats *links = leaf_stats(m->leaf);
     struct router_stats r;
     struct account *a = NULL;
     uint64_t active = 0;
@@ -41,8 +43,10 @@ void statsz_write(struct monitor *m, struct json_out *j)
     json_out_u64(j, "subscriptions", r.subs);
     monitor_traffic(j, "sent", l->out_msgs, l->out_bytes);
     monitor_traffic(j, "received", l->in_msgs, l->in_bytes);
-    monitor_traffic(j, "sent_to_clients", l->out_msgs, l->out_bytes);
-    monitor_traffic(j, "received_from_clients", l->in_msgs, l->in_bytes);
+    monitor_traffic(j, "sent_to_clients", l->out_msgs - links->out_msgs,
+                    l->out_bytes - links->out_bytes);
+    monitor_traffic(j, "received_from_clients", l->in_msgs - links->in_msgs,
+                    l->in_bytes - links->in_bytes);
     json_out_u64(j, "slow_consumers", l->slow_consumers);
     json_out_u64(j, "stale_connections", l->stale_conns);
     json_out_u64(j, "stalled_clients", l->stalls);

@@ -1,6 +1,7 @@
 /* /varz: this server, its options, its counts. */
 #include <stdio.h>
 
+#include "broker/account/permissions.h"
 #include "broker/leaf/leaf.h"
 #include "broker/monitor/monitor.h"
 #include "cluster/net/tls_conf.h"
@@ -74,6 +75,57 @@ static void varz_cluster(struct monitor *m, struct json_out *j)
     json_out_object_end(j);
 }
 
+static void varz_denied(const char *key, const struct permissions *p, enum permissions_list list, struct json_out *j)
+{
+    if (p->lists[list].count == 0) return;
+    json_out_array(j, key);
+    for (size_t i = 0; i < p->lists[list].count; i++)
+        json_out_text(j, NULL, p->lists[list].entries[i].subject);
+    json_out_array_end(j);
+}
+
+/* The URLs are shown without their logins. */
+static void varz_remote(const struct leaf_remote_options *r, struct json_out *j)
+{
+    json_out_object(j, NULL);
+    json_out_string(j, "local_account", r->account == NULL ? "$G" : r->account);
+    if (r->tls != NULL) varz_tls(r->tls, j);
+    json_out_array(j, "urls");
+    for (const struct leaf_url *u = r->urls; u < r->urls + r->url_count; u++) {
+        char address[300];
+        bool v6 = strchr(u->host, ':') != NULL;
+        (void)snprintf(address, sizeof address, "%s%s%s:%d", v6 ? "[" : "", u->host, v6 ? "]" : "", u->port);
+        json_out_string(j, NULL, address);
+    }
+    json_out_array_end(j);
+    if (r->deny != NULL) {
+        json_out_object(j, "deny");
+        varz_denied("exports", r->deny, PERMISSIONS_PUB_DENY, j);
+        varz_denied("imports", r->deny, PERMISSIONS_SUB_DENY, j);
+        json_out_object_end(j);
+    }
+    json_out_object_end(j);
+}
+
+static void varz_leaf(struct monitor *m, struct json_out *j)
+{
+    const struct leaf_options *o = &m->o->leaf;
+    json_out_object(j, "leaf");
+    if (m->leafnode_port != 0) {
+        json_out_string(j, "host", o->host);
+        json_out_i64(j, "port", m->leafnode_port);
+        json_out_double(j, "auth_timeout", (double)o->auth_timeout_ns / 1e9);
+        varz_tls(o->tls, j);
+        if (o->tls != NULL) json_out_bool(j, "tls_required", true);
+        if (o->tls != NULL && tls_conf_verifies(o->tls)) json_out_bool(j, "tls_verify", true);
+    }
+    if (o->remote_count != 0) json_out_array(j, "remotes");
+    for (size_t i = 0; i < o->remote_count; i++)
+        varz_remote(&o->remotes[i], j);
+    if (o->remote_count != 0) json_out_array_end(j);
+    json_out_object_end(j);
+}
+
 /* Writes the listeners of other protocols; an empty object for each that is off. */
 static void varz_others(struct monitor *m, struct json_out *j)
 {
@@ -81,7 +133,6 @@ static void varz_others(struct monitor *m, struct json_out *j)
         const char *name, *host;
         int port;
     } rows[] = {{"gateway", NULL, 0},
-                {"leaf", m->o->leaf.host, m->leafnode_port},
                 {"mqtt", NULL, 0},
                 {"websocket", m->o->websocket.host, m->ws_port}};
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
@@ -97,21 +148,22 @@ static void varz_others(struct monitor *m, struct json_out *j)
 static void varz_counts(struct monitor *m, struct json_out *j)
 {
     const struct listener_stats *s = &m->listener->stats;
+    const struct leaf_stats *links = leaf_stats(m->leaf);
     struct router_stats r;
     router_stats(m->router, &r);
     json_out_u64(j, "connections", listener_clients(m->listener));
     json_out_u64(j, "total_connections", s->total_conns);
     json_out_u64(j, "routes", monitor_routes_up(m));
     json_out_u64(j, "remotes", monitor_routes_up(m));
-    json_out_u64(j, "leafnodes", leaf_stats(m->leaf)->links);
+    json_out_u64(j, "leafnodes", links->links);
     json_out_u64(j, "in_msgs", s->in_msgs);
     json_out_u64(j, "out_msgs", s->out_msgs);
     json_out_u64(j, "in_bytes", s->in_bytes);
     json_out_u64(j, "out_bytes", s->out_bytes);
-    json_out_u64(j, "in_client_msgs", s->in_msgs);
-    json_out_u64(j, "out_client_msgs", s->out_msgs);
-    json_out_u64(j, "in_client_bytes", s->in_bytes);
-    json_out_u64(j, "out_client_bytes", s->out_bytes);
+    json_out_u64(j, "in_client_msgs", s->in_msgs - links->in_msgs);
+    json_out_u64(j, "out_client_msgs", s->out_msgs - links->out_msgs);
+    json_out_u64(j, "in_client_bytes", s->in_bytes - links->in_bytes);
+    json_out_u64(j, "out_client_bytes", s->out_bytes - links->out_bytes);
     json_out_u64(j, "slow_consumers", s->slow_consumers);
     json_out_u64(j, "stale_connections", s->stale_conns);
     json_out_u64(j, "stalled_clients", s->stalls);
@@ -153,6 +205,7 @@ int varz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
     varz_identity(m, j);
     varz_limits(m, j);
     varz_cluster(m, j);
+    varz_leaf(m, j);
     varz_others(m, j);
     monitor_js(m, j, true);
     varz_tls(m->o->tls, j);

@@ -36,7 +36,7 @@ static const struct conn *conn_after(const struct conn *c)
 const struct conn *conn_walk_next(struct conn_walk *w)
 {
     const struct conn *c = w->next_cid > w->last_cid ? NULL : find_conn(w);
-    while (c != NULL && (c->state >= CONN_ENDING || c->link != NULL)) {
+    while (c != NULL && c->state >= CONN_ENDING) {
         c = conn_after(c);
     }
     const struct conn *next = c == NULL ? NULL : conn_after(c);

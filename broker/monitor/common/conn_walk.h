@@ -15,7 +15,7 @@ struct conn_walk {
 
 void conn_walk_init(struct conn_walk *w, const struct listener *l, uint64_t *work);
 void conn_walk_close(struct conn_walk *w);
-/* Returns the next open connection, or NULL after the last one. */
+/* Returns the next open connection or leaf link, or NULL after the last one. */
 const struct conn *conn_walk_next(struct conn_walk *w);
 /* Starts at the first subscription of c. */
 void conn_walk_subs(struct conn_walk *w, const struct conn *c);

@@ -44,7 +44,8 @@ def test_leafz_varz_and_metrics_show_the_link_on_both_sides(env):
     assert above["out_bytes"] - before == below["in_bytes"] == 5
     assert hub.metric("nats_gannet_leaf_sent_bytes_total") == edge.metric("nats_gannet_leaf_received_bytes_total") == 5
     assert hub.json("/leafz?acc=$SYS")["leafnodes"] == 0
-    assert hub.json("/varz")["leafnodes"] == 1 and [c["name"] for c in hub.json("/connz")["connections"]] == ["test"]
+    assert hub.json("/varz")["leafnodes"] == 1
+    assert [c["name"] for c in hub.json("/connz")["connections"]] == ["edge", "test"]
     assert edge.metric("nats_gannet_leaf_remotes_down") == 0
     assert hub.stop() == 0
     wait_links(edge, 0)
