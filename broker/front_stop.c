@@ -51,7 +51,9 @@ static void next_step(struct front_stop *s, void (*step)(struct env_timer *t))
 static void finish(struct env_timer *t)
 {
     struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
-    if (!waits(s, hub_is_working(s))) s->done(s->ctx);
+    if (waits(s, hub_is_working(s))) return;
+    front_goodbye(s->front);
+    s->done(s->ctx);
 }
 
 static void park(void *ctx, const struct message *answer)

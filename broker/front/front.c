@@ -201,15 +201,21 @@ void front_park(struct front *f, const struct message *answer)
         front_queue_add(&s->queue, &(struct leaf_message){.m = *answer}, FRONT_PARK);
 }
 
+void front_goodbye(struct front *f)
+{
+    LIST_FOREACH (struct front_session, s, &f->sessions, node)
+        front_session_goodbye(s);
+}
+
 void front_observe(struct front *f, const struct front_observer *observer)
 {
     CHECK(f->hub != NULL);
     front_hub_observe(f->hub, observer);
 }
 
-uint64_t front_silent_ns(const struct front *f, uint64_t holder)
+bool front_serves_client(const struct front *f, uint64_t holder, uint64_t channel)
 {
-    return f->hub == NULL ? UINT64_MAX : front_hub_silent_ns(f->hub, holder);
+    return f->hub != NULL && front_hub_serves_client(f->hub, holder, channel);
 }
 
 struct front_figures front_figures(const struct front *f)

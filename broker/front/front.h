@@ -26,9 +26,10 @@ struct front_figures {
     uint64_t waiting, waiting_bytes; /* Front: requests that are not complete. */
     uint64_t switches;               /* Front: moves to another link. */
     uint64_t resent;                 /* Front: requests that it sent again. */
-    uint64_t lost;   /* Front: requests that it gave up because its session had expired. */
-    uint64_t stale;  /* Front: puts and API requests that it dropped, unsent, as too old. */
-    uint64_t fronts; /* Hub: fronts that this node serves. */
+    uint64_t lost;    /* Front: requests that it gave up because its session had expired. */
+    uint64_t stale;   /* Front: puts and API requests that it dropped, unsent, as too old. */
+    uint64_t fronts;  /* Hub: fronts that this node serves. */
+    uint64_t missing; /* Hub: those that it served, and that are gone without a goodbye. */
     uint64_t sessions, result_bytes; /* Hub: sessions in the cluster, and their kept results. */
 };
 
@@ -65,12 +66,13 @@ void front_free(struct front *f);
 void front_reload(struct front *f);
 /* On a front: leaves an answer with the hub, which sends it when its inbox has a subscriber. */
 void front_park(struct front *f, const struct message *answer);
+/* On a front: tells the hub that this node stops on purpose. */
+void front_goodbye(struct front *f);
 /* On a node with JetStream: sets the one observer, which is copied. */
 void front_observe(struct front *f, const struct front_observer *observer);
-/* Returns for how long this node has heard nothing of a front (recall.h), which writes on each link
- * twice a second. It is 0 while this node does not read the link, and UINT64_MAX without a link. */
-uint64_t front_silent_ns(const struct front *f, uint64_t holder);
+/* Returns whether the front's epoch is open on this node, and has this channel. */
+bool front_serves_client(const struct front *f, uint64_t holder, uint64_t channel);
 struct front_figures front_figures(const struct front *f);
-/* Adds the members "front" and "front_sessions" to an open JSON object; each only if it has rows.
- * Unless `account` is "", it describes only that one. */
+/* Adds the members "front", "front_sessions" and "missing_fronts" to an open JSON object; each only
+ * if it has rows. Unless `account` is "", it describes only that one. */
 void front_describe(const struct front *f, const char *account, struct json_out *j);

@@ -102,6 +102,7 @@ static void sub_free(struct front_channel *c, struct conn_sub *s)
     (void)map_take(&c->conn->by_sid, s->sid);
     list_remove(&s->sub.in_conn);
     c->conn->sub_count--;
+    receivers_drained(c->conn->listener->o.router); /* A source may wait for this subscriber. */
     free(s);
 }
 
@@ -160,21 +161,25 @@ void front_channels_find(struct front_channels *all, struct text subject, struct
         add_found(all, m->subs[i]->owner);
     for (size_t i = 0; i < m->group_count; i++) {
         const struct match_group *g = &m->groups[i];
-        if (!text_equal(groups, ROUTER_ANY_GROUP) && !text_has_word(groups, g->queue)) continue;
+        if (!text_has_word(groups, g->queue)) continue;
         for (uint32_t member = 0; member < g->member_count; member++)
             add_found(all, m->members[g->member_first + member]->owner);
     }
     if (all->found_count == 0) add_found(all, &all->own);
 }
 
-bool front_channels_have_room(struct front_channels *all, struct text subject, struct text groups)
+bool front_channels_have_room(struct front_channels *all,
+                              struct text subject,
+                              struct text queue,
+                              bool credit_only)
 {
-    if (all->full_count == 0 && front_window_is_open(&all->window) && !all->window.starved)
-        return true;
-    front_channels_find(all, subject, groups);
+    struct front_window *w = &all->window;
+    if (all->full_count == 0 && front_window_is_open(w) && !w->starved) return true;
+    if (credit_only && front_window_is_stuck(w)) return true;
+    front_channels_find(all, subject, queue);
     for (size_t i = 0; i < all->found_count; i++) {
         struct front_channel *c = all->found[i];
-        if (!c->full && front_window_admits(&all->window, &c->flow)) return true;
+        if ((credit_only || !c->full) && front_window_admits(w, &c->flow)) return true;
     }
     return false;
 }

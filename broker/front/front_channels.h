@@ -63,5 +63,9 @@ void front_channels_admit_step(struct scheduler_task *task, struct list_node *it
 
 /* Sets `found` to the channels that a message may reach: subscribers, and members of `groups`. */
 void front_channels_find(struct front_channels *all, struct text subject, struct text groups);
-/* Returns whether one of the channels that would get the message has credit and room. */
-bool front_channels_have_room(struct front_channels *all, struct text subject, struct text groups);
+/* Returns whether one of the channels that would get a message has credit, and room at the front.
+ * With `credit_only` it is as front_epoch_ops.has_credit. */
+bool front_channels_have_room(struct front_channels *all,
+                              struct text subject,
+                              struct text queue,
+                              bool credit_only);

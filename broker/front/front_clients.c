@@ -55,16 +55,11 @@ void front_clients_subscribed(struct front_clients *all, const struct sub *s, in
 
 /* ---- output ---- */
 
-static bool conn_has_room(const struct conn *c)
-{
-    return c->out.bytes < MIB(2);
-}
-
 static void poll_full(struct env_timer *t)
 {
     struct front_clients *all = CONTAINER_OF(t, struct front_clients, timer);
     LIST_FOREACH_SAFE (struct front_client, client, &all->full, in_full) {
-        if (client->conn != NULL && !conn_has_room(client->conn)) continue;
+        if (client->conn != NULL && !buffers_has_room(client->conn)) continue;
         list_remove(&client->in_full);
         front_wire_send_full(all->link, client->id, false);
     }
@@ -78,7 +73,7 @@ void front_clients_sent(struct front_clients *all, struct conn *c, const struct 
     if (client == NULL) return;
     if (m->deliver.bytes != 0 && front_marks_parse(m->reply, &delivery))
         front_marks_give(&client->deliveries, delivery);
-    if (all->link == NULL || list_linked(&client->in_full) || conn_has_room(c)) return;
+    if (all->link == NULL || list_linked(&client->in_full) || buffers_has_room(c)) return;
     if (list_empty(&all->full)) env_timer_start(&all->timer, FULL_POLL_NS);
     list_push_back(&all->full, &client->in_full);
     front_wire_send_full(all->link, client->id, true);

@@ -66,6 +66,12 @@ static void on_watching(struct front_epoch *epoch, struct text inbox)
     leaf_send_extension(h->link, TEXT("WATCH"), inbox);
 }
 
+static bool on_has_credit(struct front_epoch *epoch, struct text subject, struct text queue)
+{
+    struct hub_link *h = epoch->owner;
+    return front_channels_have_room(&h->channels, subject, queue, true);
+}
+
 static void send_turns(struct env_defer *d)
 {
     struct front_hub *hub = CONTAINER_OF(d, struct front_hub, turn);
@@ -93,6 +99,12 @@ static bool on_outgoing(struct leaf_link *link, const struct leaf_message *lm)
     turn_due(h);
     if (h->has_channels) front_backlog_send(&h->backlog, lm);
     return h->has_channels;
+}
+
+static bool on_has_room(struct leaf_link *link, struct text subject, struct text queue)
+{
+    struct hub_link *h = link->extension;
+    return front_channels_have_room(&h->channels, subject, queue, false);
 }
 
 /* ---- the session in the log ---- */
@@ -310,6 +322,7 @@ static void link_beat(struct hub_link *h)
     }
     turn_due(h);
     open_if_announced(h);
+    if (front_window_is_stuck(&h->channels.window)) receivers_drained(e->o.router);
     if (h->state != HUB_OPEN) return;
     if (h->recalls && !h->guessed) recall_by_guess(h); /* Its subscriptions have arrived now. */
     if (h->recalls) recall_more(h);
@@ -358,12 +371,14 @@ static void join_beats(struct hub_link *h)
 
 static bool take_open(struct hub_link *h, struct reader *r)
 {
-    static const struct front_epoch_ops ops = {on_completed, on_progressed, on_watching};
+    static const struct front_epoch_ops ops = {on_completed, on_progressed, on_watching,
+                                               on_has_credit};
     if (h->epoch != NULL || h->link->state != (h->has_channels ? LEAF_STANDBY : LEAF_ACTIVE) ||
         state_level(h->hub->engine->o.state) < LEVEL_SESSIONS)
         return false;
     struct front_epoch *epoch = h->epoch = front_request_epoch_new(&ops, h);
     epoch->holder = h->holder;
+    epoch->name = h->link->name;
     epoch->session = reader_varint(r);
     epoch->number = reader_varint(r);
     h->known = reader_varint(r);
@@ -401,6 +416,7 @@ static bool take_credit(struct hub_link *h, struct text word, struct reader *r)
                      ? front_window_confirm(&h->channels.window, reader_varint(r))
                      : front_channels_full(&h->channels, r);
     if (valid && front_backlog_drain(&h->backlog)) turn_due(h);
+    receivers_drained(h->hub->engine->o.router);
     return valid;
 }
 
@@ -423,7 +439,8 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
     }
     if (text_equal(word, TEXT("OPEN"))) return take_open(h, r);
     if (text_equal(word, TEXT("MARKS"))) return take_marks(h, r);
-    if (text_equal(word, TEXT("ALIVE"))) return true;
+    h->said_bye |= text_equal(word, TEXT("BYE"));
+    if (text_equal(word, TEXT("ALIVE")) || text_equal(word, TEXT("BYE"))) return true;
     if (text_equal(word, TEXT("GOT")) || text_equal(word, TEXT("FULL")))
         return take_credit(h, word, r);
     return front_hub_requests_word(h, word, r);
@@ -433,8 +450,10 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
 
 void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t version)
 {
-    static const struct leaf_link_hooks hooks = {
-        .outgoing = on_outgoing, .incoming = front_hub_requests_incoming, .received = on_received};
+    static const struct leaf_link_hooks hooks = {.outgoing = on_outgoing,
+                                                 .incoming = front_hub_requests_incoming,
+                                                 .received = on_received,
+                                                 .has_room = on_has_room};
     struct hub_link *h = check_alloc(sizeof *h);
     h->hub = hub;
     h->link = link;
@@ -447,14 +466,7 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
     front_backlog_init(&h->backlog, &h->channels);
     link->extension = h;
     link->hooks = &hooks;
-    if (h->holder == 0) return;
-    (void)map_take_u64(&hub->by_holder, h->holder);
-    map_put_u64(&hub->by_holder, h->holder, h);
-}
-
-static void map_leave(struct map *links, uint64_t key, const struct hub_link *h)
-{
-    if (map_get_u64(links, key) == h) (void)map_take_u64(links, key);
+    front_missing_linked(&hub->missing, link);
 }
 
 void front_hub_remove(struct leaf_link *link)
@@ -463,14 +475,17 @@ void front_hub_remove(struct leaf_link *link)
     const struct front_observer *observer = &h->hub->observer;
     struct conn *c = link->conn;
     CHECK(link->state == LEAF_DOWN);
-    map_leave(&h->hub->by_holder, h->holder, h);
     if (h->epoch != NULL) {
-        map_leave(&h->hub->by_session, h->epoch->session, h);
+        if (map_get_u64(&h->hub->by_session, h->epoch->session) == h)
+            (void)map_take_u64(&h->hub->by_session, h->epoch->session);
         recall_leave(h->hub->engine, h->epoch);
+        if (h->has_channels && h->state == HUB_OPEN && !h->said_bye && c->reason != CLOSE_SHUTDOWN)
+            front_missing_add(&h->hub->missing, link, h->epoch->session, h->epoch->number);
         front_request_epoch_end(h->epoch);
     }
     front_backlog_free(&h->backlog);
     front_channels_free(&h->channels);
+    receivers_drained(h->hub->engine->o.router);
     end_recall(h);
     if (h->paused) sender_resume(c->sender);
     list_remove(&h->in_hub);
@@ -498,12 +513,12 @@ void front_hub_observe(struct front_hub *hub, const struct front_observer *obser
     hub->observer = *observer;
 }
 
-uint64_t front_hub_silent_ns(const struct front_hub *hub, uint64_t holder)
+bool front_hub_serves_client(const struct front_hub *hub, uint64_t holder, uint64_t channel)
 {
-    const struct hub_link *h = map_get_u64(&hub->by_holder, holder);
-    if (h == NULL || h->link->state == LEAF_DOWN) return UINT64_MAX;
-    const struct conn *c = h->link->conn;
-    return c->paused != 0 ? 0 : env_mono(hub->engine->o.env).ns - c->last.ns;
+    const struct front_epoch *epoch = map_get_u64(&hub->engine->holders, holder);
+    const struct hub_link *h = epoch == NULL ? NULL : epoch->owner;
+    return h != NULL && h->state == HUB_OPEN && h->link->state == LEAF_ACTIVE &&
+           map_get_u64(&h->channels.by_id, channel) != NULL;
 }
 
 struct front_hub *front_hub_new(const struct front_parts *parts)
@@ -516,6 +531,7 @@ struct front_hub *front_hub_new(const struct front_parts *parts)
     list_init(&hub->unturned);
     env_timer_init(e->o.env, &hub->timer, read_start);
     env_timer_init(e->o.env, &hub->unpark, front_hub_requests_unpark);
+    front_missing_init(&hub->missing, e->o.env, e->o.state);
     answers_init(&hub->parked, e->o.router, 0);
     scheduler_task_init(e->o.env, &hub->admitting, front_channels_admit_step);
     scheduler_task_init(e->o.env, &hub->starting, start_step);
@@ -532,10 +548,10 @@ void front_hub_free(struct front_hub *hub)
     list_remove(&hub->turn.node);
     env_timer_stop(&hub->unpark);
     answers_close(&hub->parked);
+    front_missing_free(&hub->missing);
     scheduler_task_close(&hub->admitting);
     scheduler_task_close(&hub->starting);
     map_free(&hub->by_session);
-    map_free(&hub->by_holder);
     free(hub);
 }
 
@@ -546,6 +562,7 @@ void front_hub_figures(const struct front_hub *hub, struct front_figures *out)
     const struct sessions *all = session_all(hub->engine->o.state);
     const struct session_account *a;
     out->fronts = hub->by_session.count;
+    out->missing = front_missing_count(&hub->missing);
     out->sessions = all->by_id.count;
     for (size_t at = 0; (a = map_next(&all->accounts, &at)) != NULL;)
         out->result_bytes += a->result_bytes;
@@ -553,6 +570,7 @@ void front_hub_figures(const struct front_hub *hub, struct front_figures *out)
 
 void front_hub_describe(const struct front_hub *hub, const char *account, struct json_out *j)
 {
+    front_missing_describe(&hub->missing, account, j);
     if (hub->by_session.count == 0) return;
     const struct sessions *all = session_all(hub->engine->o.state);
     json_out_array(j, "front_sessions");

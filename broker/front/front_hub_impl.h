@@ -4,6 +4,7 @@
 #include "broker/core/answers.h"
 #include "broker/front/front_backlog.h"
 #include "broker/front/front_hub.h"
+#include "broker/front/front_missing.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/recall.h"
 
@@ -13,8 +14,8 @@ struct front_hub {
     struct list links;     /* hub_link.in_hub: those that have asked or opened. */
     struct list unturned;  /* hub_link.in_turn */
     struct map by_session; /* The newest link of each session. */
-    struct map by_holder;  /* The newest link of each front of version 2, also in standby. */
     struct front_observer observer;
+    struct front_missing missing;
     struct answers parked; /* Of fronts that have stopped (broker/front_stop.h). */
     struct env_timer unpark;
     struct scheduler_task admitting; /* front_channel.in_ready */
@@ -36,6 +37,7 @@ struct hub_link {
     struct list_node in_hub, in_turn, in_starting;
     bool has_channels; /* The front has version 2. */
     bool paused;       /* The link is not read while its OPEN is in the log. */
+    bool said_bye;
     uint64_t holder;
     struct front_channels channels;
     struct front_backlog backlog;

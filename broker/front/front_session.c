@@ -405,7 +405,8 @@ bool front_session_unsent(struct front_session *s, const struct message *m, bool
 
 void front_session_add(struct front_session *s, struct leaf_link *link, uint64_t version)
 {
-    static const struct leaf_link_hooks hooks = {on_outgoing, on_incoming, on_received};
+    static const struct leaf_link_hooks hooks = {
+        .outgoing = on_outgoing, .incoming = on_incoming, .received = on_received};
     struct session_link *l = check_alloc(sizeof *l);
     l->session = s;
     l->link = link;
@@ -448,8 +449,15 @@ struct front_session *front_session_new(struct listener *listener, struct accoun
     return s;
 }
 
+void front_session_goodbye(const struct front_session *s)
+{
+    if (s->queue.clients.link != NULL)
+        leaf_send_extension(s->queue.clients.link, TEXT("BYE"), (struct text){0});
+}
+
 void front_session_free(struct front_session *s)
 {
+    front_session_goodbye(s);
     LIST_FOREACH_SAFE (struct session_link, l, &s->links, node) {
         leaf_link_end(l->link, CLOSE_SHUTDOWN, "this node is no longer a front");
         front_session_remove(l->link);

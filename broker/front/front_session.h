@@ -51,5 +51,6 @@ void front_session_add(struct front_session *s, struct leaf_link *link, uint64_t
 void front_session_remove(struct leaf_link *link);
 /* Takes a message that went to no link, if the hub may want it. See leaf_extension.unsent. */
 bool front_session_unsent(struct front_session *s, const struct message *m, bool alone);
+void front_session_goodbye(const struct front_session *s);
 void front_session_figures(const struct front_session *s, struct front_figures *out);
 void front_session_describe(const struct front_session *s, struct json_out *j);

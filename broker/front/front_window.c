@@ -7,6 +7,7 @@
 #define QUIET_BYTES KIB(32) /* A client with more in flight is busy. */
 #define ROUND_BYTES KIB(64)
 #define BUSY_NS (100 * NS_PER_MS)
+#define STUCK_NS NS_PER_S
 #define SHORT_QUEUE_NS (3 * NS_PER_MS)
 #define LONG_QUEUE_NS (8 * NS_PER_MS)
 
@@ -60,6 +61,12 @@ bool front_window_confirm(struct front_window *w, uint64_t offset)
         adapt(w, now_ns(w) - w->probed.ns);
     }
     return true;
+}
+
+bool front_window_is_stuck(const struct front_window *w)
+{
+    uint64_t since_ns = w->heard.ns > w->probed.ns ? w->heard.ns : w->probed.ns;
+    return !front_window_is_open(w) && now_ns(w) - since_ns > STUCK_NS;
 }
 
 static void settle(const struct front_window *w, struct front_flow *f)

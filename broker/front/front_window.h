@@ -40,6 +40,9 @@ static inline bool front_window_is_open(const struct front_window *w)
     return w->link == NULL || w->sent - w->confirmed < w->limit;
 }
 
+/* Returns true if the window is closed and the other side has long confirmed nothing. */
+bool front_window_is_stuck(const struct front_window *w);
+
 /* Gives a client the bytes that front_window_count has just counted. */
 void front_window_charge(const struct front_window *w, struct front_flow *f, size_t bytes);
 bool front_window_admits(struct front_window *w, struct front_flow *f);

@@ -9,6 +9,7 @@
 
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
+#include "broker/leaf/leaf_pulse.h"
 #include "cluster/net/sock_tls.h"
 #include "store/base/logger.h"
 
@@ -49,6 +50,16 @@ static bool lacks_a_node(const struct leaf_remote *r)
     LIST_FOREACH (const struct leaf_dialer, d, &r->dialers, in_remote)
         links += d->link != NULL && d->link->was_up && d->link->state != LEAF_DOWN;
     return links < r->nodes;
+}
+
+/* Returns the link that the remote of an ordinary dialer has beside that dialer's; NULL: none. */
+static const struct leaf_link *other_link(const struct leaf_dialer *d)
+{
+    LIST_FOREACH (const struct leaf_dialer, other, &d->remote->dialers, in_remote) {
+        if (other != d && other->link != NULL && other->link->state == LEAF_ACTIVE)
+            return other->link;
+    }
+    return NULL;
 }
 
 /* ---- one dialer ---- */
@@ -188,6 +199,10 @@ static void dialer_due(struct wheel_entry *e)
     struct leaf *l = r->leaf;
     const struct listener *listener = l->parts.listener;
     if (!l->dialling || listener->lame_duck) return;
+    if (!r->all && other_link(d) != NULL && !leaf_pulse_is_missing(other_link(d))) {
+        dialer_free(d);
+        return;
+    }
     if (d->spare && !lacks_a_node(r)) return; /* wake_dialers starts it again. */
     if (r->all && !has_address(r, &d->address)) {
         dialer_free(d);
@@ -214,6 +229,12 @@ static struct leaf_dialer *dialer_add(struct leaf_remote *r, const struct leaf_a
     list_push_back(&r->dialers, &d->in_remote);
     wheel_start_in(r->leaf->parts.listener->wheel, &d->retry, 0);
     return d;
+}
+
+void leaf_dial_spare(struct leaf_remote *r)
+{
+    bool alone = r->dialers.head.next == r->dialers.head.prev;
+    if (alone && !r->all) (void)dialer_add(r, &r->addresses[0]);
 }
 
 /* Lets the dialers that rest, because every node had a link, look for the one that lacks it now. */
@@ -299,6 +320,13 @@ static bool wants_all(const struct leaf_remote *r)
 void leaf_dial_informed(struct leaf_link *link, const struct text *urls, size_t count)
 {
     struct leaf_remote *r = link->remote;
+    const struct leaf_link *silent = r->all || link->was_up ? NULL : other_link(link->dialer);
+    if (silent != NULL && (!leaf_pulse_is_missing(silent) || strcmp(silent->id, link->id) == 0)) {
+        conn_end(link->conn, PROTO_NONE, CLOSE_SHUTDOWN);
+        return;
+    }
+    if (silent != NULL)
+        LOG(INF, "Hub node \"%.100s\" is silent; moving to \"%.100s\"", silent->name, link->name);
     if (count != 0) discover(link->dialer, urls, count);
     r->all = link->hello != NULL && wants_all(r);
     if (!r->all) link->dialer->spare = false;

@@ -34,7 +34,8 @@ struct leaf {
     struct scheduler_task announcing; /* leaf_link.in_announcing */
     struct scheduler_task ending;     /* leaf_link.in_ending */
     struct scheduler_task shedding;   /* leaf_path.in_shedding */
-    struct leaf_target *targets;      /* A stack, since a hook may publish. */
+    struct wheel_entry pulse;
+    struct leaf_target *targets; /* A stack, since a hook may publish. */
     size_t target_count, target_max;
     uint64_t round;
     uint8_t *ws_buffer;           /* NULL until a remote needs it. */

@@ -7,6 +7,7 @@
 
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
+#include "broker/leaf/leaf_pulse.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
 #include "store/base/logger.h"
@@ -201,6 +202,7 @@ void leaf_link_activate(struct leaf_link *link)
     list_push_back(&la->links, &link->in_account);
     LOG(INF, "%s - lid:%llu - Leafnode connection to \"%.100s\" is active in account %s",
         link->conn->address, (unsigned long long)link->conn->cid, link->name, la->account->name);
+    if (link->hello != NULL && !link->standby) leaf_pulse_start(link->leaf);
     leaf_announce_start(link, link->dialled && link->standby);
     if (link->state == LEAF_ACTIVE) tell_moved(link);
 }
@@ -269,6 +271,8 @@ static void op_extension(struct leaf_link *link, const struct parser_op *op)
     if (text_equal(op->queue, LEAF_SLOW)) {
         if (text_to_u64(op->body, &ms) && ms <= UINT32_MAX)
             link->conn->slowed.ns = env_mono(link->leaf->env).ns + ms * NS_PER_MS;
+    } else if (text_equal(op->queue, LEAF_PULSE)) {
+        link->pulses |= link->dialled;
     } else if (!text_equal(op->queue, ACTIVATE)) {
         struct reader r = reader_of(op->body.at, op->body.bytes);
         if (link->extension == NULL || link->state == LEAF_DOWN) return;

@@ -78,6 +78,7 @@ struct leaf_link {
     uint64_t rights;             /* A digest of the permissions that an accepted link was sent. */
     char site[LEAF_SITE_BYTES];
 
+    bool pulses;                 /* The listener sends pulses (leaf_pulse.c). */
     bool informed;               /* The listener's first INFO has arrived. */
     char *upgrade;               /* The Sec-WebSocket-Accept that it waits for; NULL: none. */
     struct list_node in_account; /* In leaf_account.links, while the link is active. */
@@ -107,6 +108,8 @@ struct leaf_link_hooks {
     void (*incoming)(struct leaf_link *link, const struct leaf_message *lm);
     /* Reads what leaf_send_extension sent, in STANDBY too. False: it is invalid. */
     bool (*received)(struct leaf_link *link, struct text words, struct reader *payload);
+    /* Returns whether the subscribers behind the link take more from JetStream. May be NULL. */
+    bool (*has_room)(struct leaf_link *link, struct text subject, struct text queue);
 };
 
 /* Every hook may be NULL. A hook may send on any link and end any link. */

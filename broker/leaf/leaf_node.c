@@ -169,6 +169,7 @@ void leaf_links_free(struct leaf *l)
 {
     CHECK(list_empty(&l->links));
     leaf_dial_free(&l->remotes);
+    wheel_stop(&l->pulse);
     scheduler_task_close(&l->announcing);
     scheduler_task_close(&l->ending);
     scheduler_task_close(&l->shedding);

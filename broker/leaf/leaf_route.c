@@ -256,12 +256,21 @@ bool leaf_route_listens(const struct leaf_link *link, struct text subject, struc
     return g != NULL && has_path(m->members + g->member_first, g->member_count, link->path);
 }
 
+static bool has_room(struct leaf_link *link, struct text subject, struct text queue)
+{
+    if (!buffers_has_room(link->conn)) return false;
+    return link->extension == NULL || link->hooks->has_room == NULL ||
+           link->hooks->has_room(link, subject, queue);
+}
+
 /* Every node must give the same answer, so shadowed paths count too. */
-static void ask_subs(struct router_ask *ask, struct sub *const *subs, size_t count)
+static void
+ask_subs(struct router_ask *ask, struct text subject, struct sub *const *subs, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct leaf_path *p = subs[i]->owner;
-        if (ask->needs_room && !p->gone && p->link != NULL && !buffers_has_room(p->link->conn))
+        if (ask->needs_room && !p->gone && p->link != NULL &&
+            !has_room(p->link, subject, subs[i]->queue))
             continue;
         uint32_t members = CONTAINER_OF(subs[i], struct leaf_sub, sub)->members;
         if (!p->gone) router_ask_add_held(ask, p->node, members, p->holder);
@@ -273,14 +282,14 @@ void leaf_route_ask(struct router_leaf *hooks, struct text subject, struct route
     struct leaf_account *la = CONTAINER_OF(hooks, struct leaf_account, hooks);
     if (ask->exact) {
         const struct trie_bag *bag = subject_trie_find(&la->trie, subject, ask->queue);
-        if (bag != NULL) ask_subs(ask, bag->subs, bag->sub_count);
+        if (bag != NULL) ask_subs(ask, subject, bag->subs, bag->sub_count);
         return;
     }
     const struct matches *m = match(la, subject);
-    if (ask->queue.bytes == 0) ask_subs(ask, m->subs, m->sub_count);
+    if (ask->queue.bytes == 0) ask_subs(ask, subject, m->subs, m->sub_count);
     for (size_t i = 0; i < m->group_count; i++) {
         const struct match_group *g = &m->groups[i];
         if (ask->any_queue || text_equal(g->queue, ask->queue))
-            ask_subs(ask, m->members + g->member_first, g->member_count);
+            ask_subs(ask, subject, m->members + g->member_first, g->member_count);
     }
 }

@@ -67,7 +67,7 @@ struct connz {
     struct monitor *m;
     const struct connz_sort *sort;
     enum connz_subs subs;
-    bool auth, open, closed;
+    bool auth, open, closed, fronts;
     uint64_t offset, limit, cid;
     const char *user, *account, *filter_subject;
     struct mono now; /* The time of the request on both clocks, so that all rows compare alike. */
@@ -168,10 +168,30 @@ static bool link_listens(struct connz *z, const struct leaf_path *p)
     return false;
 }
 
+static bool channel_listens(struct connz *z, const struct conn *c)
+{
+    LIST_FOREACH (const struct sub, s, &c->subs, in_conn) {
+        z->rest.work += ANSWER_STEP_WORK;
+        if (subject_overlap(s->subject, text_of(z->filter_subject))) return true;
+    }
+    return false;
+}
+
+/* Gathers the clients of the fronts that this node serves (conn_channel.h). */
+static void gather_channels(struct connz *z)
+{
+    const struct conn *c;
+    for (size_t at = 0; (c = map_next(&z->m->listener->channels, &at)) != NULL;) {
+        z->rest.work += ANSWER_STEP_WORK;
+        if (z->filter_subject[0] == '\0' || channel_listens(z, c)) gather(z, open_row(z, c), SIZE_MAX);
+    }
+}
+
 static enum connz_phase step_open(struct connz *z, struct json_out *j)
 {
     (void)j;
     const struct conn *c = conn_walk_next(&z->walk);
+    if (c == NULL && z->fronts) gather_channels(z);
     if (c == NULL) return CONNZ_CLOSED;
     if (z->filter_subject[0] == '\0' || (path_of(c) != NULL && link_listens(z, path_of(c)))) {
         gather(z, open_row(z, c), SIZE_MAX);
@@ -282,6 +302,8 @@ static void write_row(const struct connz *z, const struct connz_row *r, struct j
     json_out_u64(j, "cid", r->cid);
     json_out_string(j, "kind", r->link ? "Leafnode" : "Client");
     if (!r->link) json_out_string(j, "type", r->websocket ? "websocket" : "nats");
+    if (r->open != NULL && r->open->sender->conn != r->open)
+        json_out_u64(j, "front_cid", r->open->sender->conn->cid);
     write_address(r->address, j);
     write_times(z, r, j);
     json_out_u64(j, "pending_bytes", r->pending);
@@ -312,6 +334,7 @@ static bool find_row(const struct connz *z, const struct connz_entry *e, struct 
     const struct listener *l = z->m->listener;
     if (e->closed_index == SIZE_MAX) {
         const struct conn *c = map_get_u64(&l->by_cid, e->cid);
+        if (c == NULL) c = map_get_u64(&l->channels, e->cid);
         if (c == NULL || c->state >= CONN_ENDING) return false;
         *out = open_row(z, c);
         return true;
@@ -424,6 +447,7 @@ static int read_query(struct connz *z, struct monitor_query *q)
 {
     const char *subs = monitor_query_text(q, "subs");
     z->auth = monitor_query_flag(q, "auth");
+    z->fronts = monitor_query_flag(q, "fronts");
     z->offset = monitor_query_number(q, "offset", 0);
     z->limit = monitor_query_limit(q);
     z->cid = monitor_query_number(q, "cid", 0);

@@ -85,6 +85,17 @@ function finding(found) {
   return box;
 }
 
+function frontFacts(sessions) {
+  const sum = (key) => sessions.reduce((total, session) => total + session[key], 0);
+  const nodes = [...new Set(sessions.map((session) => session.state === "waiting" ? "" : session.hub_node))].filter(Boolean);
+  return [
+    nodes.length === 0 ? "a front without a hub" : `a front served by ${nodes.join(", ")}`,
+    `${plural(sessions.flatMap((session) => session.links).length, "link")} to the hub`,
+    plural(sum("clients"), "client"),
+    plural(sum("waiting"), "waiting request"),
+  ];
+}
+
 function drawVerdict(status) {
   const count = status.findings.length;
   const headlines = {
@@ -93,7 +104,8 @@ function drawVerdict(status) {
     critical: status.findings[0]?.title,
   };
   const up = status.nodes.filter((node) => node.up).length;
-  const facts = [
+  const sessions = (status.front || []).filter((session) => session.state !== "plain");
+  const facts = sessions.length !== 0 ? frontFacts(sessions) : [
     `${up} of ${plural(status.nodes.length, "node")} up`,
     plural(status.totals.streams, "stream"),
     plural(status.totals.consumers, "consumer"),
@@ -205,6 +217,8 @@ function streamState(stream) {
 }
 
 function drawAssets(status) {
+  const front = (status.front || []).some((session) => session.state !== "plain");
+  for (const id of ["consumers", "streams"]) byId(id).closest(".card").hidden = front;
   const unacknowledged = (c) => number(c.ack_pending) + (c.max_ack_pending > 0 ? ` of ${number(c.max_ack_pending)}` : "");
   const orderNote = (c) => c.max_ack_pending_per_subject && `${number(c.max_ack_pending_per_subject)} at a time for each subject, ${number(c.held)} held`;
   const deadNote = (c) => c.dead_letter && `${number(c.dead_letters)} dead letters to ${c.dead_letter}`;
@@ -245,14 +259,17 @@ function drawFronts(status) {
     ["Switches", "number", (session) => number(session.switches)],
   ], status.front || []));
   const here = status.front_sessions || [];
+  const missing = status.missing_fronts || [];
   const all = status.nodes.reduce((sum, node) => sum + (node.fronts || 0), 0);
-  byId("fronts-card").hidden = all === 0 && here.length === 0;
+  byId("fronts-card").hidden = all === 0 && here.length + missing.length === 0;
   byId("fronts-count").textContent = `${number(here.length)} on this node, ${number(all)} in the cluster`;
   replace("fronts", ...table([
     ["Front", "", (front) => named(front.name, accountNote(front))],
     ["Address", "", (front) => front.address],
-    ["Unconfirmed requests", "number", (front) => number(front.unconfirmed)],
-  ], here.slice(0, 50)));
+    ["State", "short", (front) => (front.reason ? badge("warning", `Missing: ${front.reason}`) : badge("ok", "Served"))],
+    ["Clients", "number", (front) => (front.reason ? NONE : number(front.clients))],
+    ["Unconfirmed requests", "number", (front) => (front.reason ? NONE : number(front.unconfirmed))],
+  ], [...missing, ...here].slice(0, 50)));
 }
 
 function registry(found) {

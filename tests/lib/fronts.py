@@ -23,6 +23,7 @@ class Cable:
         self.target, self.port = target, free_port()
         self.to_hub, self.to_front = threading.Event(), threading.Event()
         self.pause = 0.0  # After each 16 KiB, in seconds.
+        self.last_to_front = b""  # The last bytes that went that way.
         self.mend()
         self.listener = socket.create_server(("127.0.0.1", self.port))
         threading.Thread(target=self.accept, daemon=True).start()
@@ -59,6 +60,8 @@ class Cable:
             while data := source.recv(1 << 14):
                 passes.wait()
                 sink.sendall(data)
+                if passes is self.to_front:
+                    self.last_to_front = data
                 time.sleep(self.pause * len(data) / (1 << 14))
         passes.wait()
         with contextlib.suppress(OSError):

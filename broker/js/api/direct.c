@@ -114,7 +114,7 @@ static bool direct_waits_for_room(struct direct_call *d)
     receivers_wait(e->o.router, &d->room, client);
     list_push_back(&e->no_room, &d->read.node);
     /* Otherwise the request would hold back the results of all later ones of its front. */
-    if (d->request != NULL) front_request_progress(d->request, (struct front_progress){0});
+    if (d->request != NULL) front_request_progress(d->request, d->request->progress);
     return true;
 }
 
@@ -158,6 +158,11 @@ static int batch_begin(struct direct_call *d)
     int rc = 0;
     if (d->begun) return batch_count(d);
     if (w->start_ns != MESSAGE_NO_TIME) rc = store_seq_at(d->from->store, w->start_ns, &from);
+    if (d->request != NULL && d->request->progress.count != 0) { /* Another node has begun. */
+        d->sent = d->request->progress.count;
+        d->last = d->request->progress.position;
+        from = d->last + (d->last != UINT64_MAX);
+    }
     if (from == 0) from = 1;
     d->read.resume = from;
     d->counted_last = store_stream_totals(d->from->store).last;
@@ -200,6 +205,7 @@ static int batch_send(struct direct_call *d)
         d->read.resume = m.seq + 1;
         direct_send(d, &m);
         d->sent++;
+        front_request_progress(d->request, (struct front_progress){d->sent, d->last});
         if (d->bytes - begun_at > JS_STEP_BYTES) return E_AGAIN;
     }
     return 0;

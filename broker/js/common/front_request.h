@@ -32,6 +32,9 @@ struct front_epoch_ops {
     void (*progressed)(struct front_epoch *epoch, uint64_t number, struct front_progress progress);
     /* An ordered consumer that lives only on this node delivers to `inbox`. */
     void (*watching)(struct front_epoch *epoch, struct text inbox);
+    /* Returns false if the link carries enough for these subscribers for now. receivers_drained
+     * follows soon: a front that has fallen silent has credit. */
+    bool (*has_credit)(struct front_epoch *epoch, struct text subject, struct text queue);
 };
 
 /* One epoch of a front's session, on the node that serves it. */
@@ -41,9 +44,10 @@ struct front_epoch {
     uint64_t refs;
     struct state *state;
     uint64_t session, number;
-    uint64_t holder; /* The front's process (recall.h); 0 for a front of release 0.3.0. */
-    bool exact;      /* Its deliveries name the holder, so none is recalled by guessing. */
-    uint64_t floor;  /* As in struct command_tag. */
+    uint64_t holder;  /* The front's process (recall.h); 0 for a front of release 0.3.0. */
+    const char *name; /* The front's server name, while the epoch lasts. */
+    bool exact;       /* Its deliveries name the holder, so none is recalled by guessing. */
+    uint64_t floor;   /* As in struct command_tag. */
     struct list ties;
     /* The results of earlier epochs, and an index of them by request. */
     struct slice results;

@@ -218,13 +218,20 @@ static void push_has_room(struct receivers_wait *w)
 
 bool push_waits_for_room(struct js_consumer *jc)
 {
+    return push_waits_for_holder(jc, 0);
+}
+
+bool push_waits_for_holder(struct js_consumer *jc, uint64_t holder)
+{
+    struct front_epoch *front = holder == 0 ? NULL : map_get_u64(&jc->engine->holders, holder);
     const struct consumer_config *c = &jc->consumer->config;
     struct router *router = jc->engine->o.router;
     const struct receivers subscribers = {.account = jc->stream->account,
                                           .subject = c->deliver_subject,
                                           .bound = true,
                                           .queue = c->deliver_group};
-    if (!receivers_full(router, subscribers)) return false;
+    bool credit = front == NULL || front->ops->has_credit(front, c->deliver_subject, c->deliver_group);
+    if (credit && !receivers_full(router, subscribers)) return false;
     jc->client.room.ready = push_has_room;
     receivers_wait(router, &jc->client.room, subscribers);
     jc->client.paused = true;

@@ -18,6 +18,8 @@ push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, struct deli
 void push_sent(struct js_consumer *jc, int64_t bytes);
 /* Returns true if the subscribers have no room. The consumer is then stalled until they have. */
 bool push_waits_for_room(struct js_consumer *jc);
+/* The same for a delivery that names a front, and so cannot go to another member. */
+bool push_waits_for_holder(struct js_consumer *jc, uint64_t holder);
 /* Ends that stall, if they have room and no delivery is held any more. */
 void push_resume(struct js_consumer *jc);
 bool push_stalled(const struct js_consumer *jc);

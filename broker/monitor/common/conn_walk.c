@@ -79,6 +79,7 @@ const struct conn_sub *conn_walk_sub(struct conn_walk *w)
 {
     if (w->subs_left == 0) return NULL;
     const struct conn *c = map_get_u64(&w->listener->by_cid, w->cid);
+    if (c == NULL) c = map_get_u64(&w->listener->channels, w->cid);
     const struct conn_sub *s = c == NULL || c->state >= CONN_ENDING ? NULL : find_sub(w, c);
     if (s == NULL) {
         w->subs_left = 0;

@@ -32,7 +32,6 @@ cluster {
 {{- define "gannet.block.leafnodes" -}}
 leafnodes {
   port: 7422
-  no_advertise: true
   {{- with .Values.tls.clients }}
   {{- if .secretName }}
   tls {

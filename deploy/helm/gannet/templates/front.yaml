@@ -68,13 +68,14 @@ spec:
           ports:
             - {name: nats, containerPort: 9233}
             - {name: monitor, containerPort: 9234}
-          # /healthz does not depend on the hub, so a front keeps its clients while the cluster restarts.
+          # A new front replaces the old one only after the hub has served it (/readyz). /healthz does
+          # not depend on the hub, so a front keeps its clients while the cluster restarts.
           {{- range $probe, $period := dict "startupProbe" 1 "readinessProbe" 3 "livenessProbe" 20 }}
           {{ $probe }}:
-            httpGet: {path: /healthz, port: monitor}
+            httpGet: {path: {{ ternary "/readyz" "/healthz" (eq $probe "startupProbe") }}, port: monitor}
             periodSeconds: {{ $period }}
             timeoutSeconds: 5
-            failureThreshold: {{ ternary 60 3 (eq $probe "startupProbe") }}
+            failureThreshold: {{ ternary 600 3 (eq $probe "startupProbe") }}
           {{- end }}
           lifecycle:
             preStop:
