@@ -55,6 +55,7 @@ static const struct flag flag_rows[] = {
     {NULL,                "max_traced_msg_len",      FLAG_KEY,    "max_traced_msg_len",               FLAGS_RUN,      "<n>",     "Accepted; payloads are never written to the log"},
     {"JetStream Options", "js jetstream",            FLAG_KEY,    "jetstream.enabled",                FLAGS_RUN,      NULL,      "Enable JetStream"},
     {NULL,                "sd store_dir",            FLAG_KEY,    "jetstream.store_dir",              FLAGS_RUN,      "<dir>",   "Folder for its data, below <dir>/jetstream"},
+    {NULL,                "safe",                    FLAG_KEY,    "jetstream.safe_mode",              FLAGS_RUN,      NULL,      "Start without deliveries, copies, schedules and expiry"},
     {NULL,                "store_key_file",          FLAG_KEY,    "jetstream.key_file",               FLAGS_RUN,      "<file>",  "Encrypt its data with the key in this file"},
     {NULL,                "store_prev_key_file",     FLAG_KEY,    "jetstream.prev_key_file",          FLAGS_RUN,      "<file>",  "The key before a change"},
     {"Authorization Options", "user",                FLAG_KEY,    "authorization.user",               FLAGS_RUN,      "<user>",  "User required for connections"},

@@ -410,6 +410,10 @@ static int open_node(struct program *p)
 {
     const struct timespec pause = {.tv_nsec = 500 * (long)NS_PER_MS};
     if (store_in_use(p)) return E_BUSY;
+    if (p->options.broker.jetstream) {
+        crash_note_read(p->options.store_dir, crash_note_now_s(), &p->options.broker.engine.crashes);
+        crash_note_start(p->options.store_dir);
+    }
     int rc = node_open(&p->options, &p->node);
     while (rc == E_FULL) {
         LOG_CODE(ERR, LOG_DISK_FULL, "no disk space to start with in %s: trying again",

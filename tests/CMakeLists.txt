@@ -52,6 +52,11 @@ endif()
 # The next version, for rolling upgrades: its object goes before the library's.
 add_executable(gannet_next ${CMAKE_SOURCE_DIR}/cmd/main.c ${CMAKE_SOURCE_DIR}/tests/integration/upgrade/level_next.c)
 target_link_libraries(gannet_next room_cmd)
+# A server with planted crashes: the linker wraps one function of each kind of work.
+add_executable(gannet_crashing ${CMAKE_SOURCE_DIR}/cmd/main.c ${CMAKE_SOURCE_DIR}/tests/integration/recovery/planted_crash.c)
+target_link_libraries(gannet_crashing room_cmd)
+target_link_options(gannet_crashing PRIVATE
+  LINKER:--wrap=key_order_update,--wrap=push_sent,--wrap=remote_copy_turn,--wrap=state_schedules,--wrap=store_append)
 add_executable(log_spoil ${CMAKE_SOURCE_DIR}/tests/integration/recovery/log_spoil.c)
 target_link_libraries(log_spoil room_raft)
 add_executable(store_bench EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/tests/bench/store_bench.c)

@@ -4,6 +4,7 @@
 #include "broker/core/router.h"
 #include "cluster/cluster.h"
 #include "raft/group.h"
+#include "store/base/crash_note.h"
 #include "store/base/writer.h"
 #include "store/state/state.h"
 
@@ -17,6 +18,8 @@ struct engine_options {
     node_id self;
     const char *server_name, *server_id, *version, *cluster_name, *domain;
     uint64_t max_payload, max_pending;
+    bool safe;                    /* Safe mode; see broker/js/common/suspend.h. */
+    struct crash_history crashes; /* Of this node's earlier processes. */
     bool lenient;   /* members of a config that nobody knows are ignored, not refused */
     bool long_acks; /* ack and flow-control subjects name the domain and the account */
     /* The configured max_memory_store and max_file_store, which a reload changes; NULL for none. */

@@ -16,6 +16,7 @@
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/clockwork.h"
 #include "broker/js/consumer/consumer_life.h"
@@ -86,7 +87,9 @@ static void consumer_step(struct scheduler_task *task, struct list_node *item)
     uint64_t work = state_work(e->o.state);
     if (jc->leader.elected) advisory_cluster_consumer(jc);
     jc->leader.elected = false;
+    struct work outer = crash_note_set(suspend_delivery(jc));
     deliver_turn(jc);
+    (void)crash_note_set(outer);
     scheduler_count(e->o.env, SCHEDULER_CLOCK_WORK + state_work(e->o.state) - work);
     engine_wake(e);
 }
@@ -316,7 +319,9 @@ static void on_delivered(void *ctx, struct consumer *c, const struct state_deliv
 {
     (void)ctx;
     recall_guess_note(c->engine, d);
+    struct work outer = crash_note_set(suspend_delivery(c->engine));
     deliver_applied(c->engine, d);
+    (void)crash_note_set(outer);
 }
 static void on_acked(void *ctx, struct consumer *c, enum ack_kind kind, stream_seq seq)
 {
@@ -403,6 +408,30 @@ void engine_watcher(struct engine *e, struct state_watcher *w)
 
 /* ---- life ---- */
 
+/* Looks at all work again, since some of it was resumed. */
+static void wake_all(struct engine *e)
+{
+    LIST_FOREACH (struct js_stream, stream, &e->streams, node) {
+        schedule_arm(stream);
+    }
+    LIST_FOREACH (struct js_consumer, consumer, &e->consumers, in_engine) {
+        redeliver_reset(consumer);
+    }
+}
+
+static void tick_consumer(struct js_consumer *jc)
+{
+    struct work outer = crash_note_set(suspend_delivery(jc));
+    pull_tick(jc);
+    pull_queue_tick(jc);
+    pin_tick(jc);
+    push_tick(jc);
+    deliver_tick(jc);
+    if (!suspend_applies(jc->engine, suspend_delivery(jc))) dead_letter_retry(jc);
+    watchdog_check(jc);
+    (void)crash_note_set(outer);
+}
+
 static void tick_timer(struct env_timer *t)
 {
     struct engine *e = CONTAINER_OF(t, struct engine, tick);
@@ -415,14 +444,9 @@ static void tick_timer(struct env_timer *t)
     pressure_tick(e);
     receivers_drained(e->o.router); /* A receiver without room may have unsubscribed. */
     engine_frames_tick(e);
-    LIST_FOREACH (struct js_consumer, jc, &e->consumers, in_engine) {
-        pull_tick(jc);
-        pull_queue_tick(jc);
-        pin_tick(jc);
-        push_tick(jc);
-        deliver_tick(jc);
-        dead_letter_retry(jc);
-        watchdog_check(jc);
+    if (suspend_tick(e)) wake_all(e);
+    LIST_FOREACH (struct js_consumer, consumer, &e->consumers, in_engine) {
+        tick_consumer(consumer);
     }
     ordered_tick(e);
     local_consumer_tick(e);
@@ -458,6 +482,7 @@ struct engine *engine_new(const struct engine_options *o)
     clockwork_init(e);
     policy_vote_init(e);
     pressure_init(e);
+    suspend_init(e);
     unreadable_init(e);
     engine_read_init(e);
     deliver_ahead_init(e);

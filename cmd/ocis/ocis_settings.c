@@ -46,6 +46,7 @@ const struct ocis_row ocis_settings_rows[OCIS_VALUES] = {
     [OCIS_CLUSTER_VOTER_WAIT]= {"GANNET_CLUSTER_VOTER_WAIT",                                                       "gannet.cluster_voter_wait",        OCIS_TEXT,      "",               "jetstream.voter_wait"},
     [OCIS_READ_LEASES]       = {"GANNET_READ_LEASES",                                                              "gannet.read_leases",               OCIS_BOOL,      "false",          "jetstream.read_leases"},
     [OCIS_DEFERRED_SYNC]     = {"GANNET_DEFERRED_SYNC",                                                            "gannet.deferred_sync",             OCIS_TEXT,      "",               "jetstream.deferred_sync"},
+    [OCIS_SAFE_MODE]         = {"GANNET_SAFE_MODE",                                                                "gannet.safe_mode",                 OCIS_BOOL,      "false",          "jetstream.safe_mode"},
     [OCIS_ALLOW_NON_TLS]     = {"GANNET_ALLOW_NON_TLS",                                                            "gannet.allow_non_tls",             OCIS_BOOL,      "false",          "allow_non_tls"},
     [OCIS_MEMORY_BUDGET]     = {"GANNET_MEMORY_BUDGET",                                                            "gannet.memory_budget",             OCIS_TEXT,      "",               "jetstream.memory_budget"},
     [OCIS_MAX_PAYLOAD]       = {"GANNET_MAX_PAYLOAD",                                                              "gannet.max_payload",               OCIS_TEXT,      "",               "max_payload"},

@@ -18,6 +18,7 @@
 #include "store/base/err.h"
 #include "store/base/logger.h"
 #include "store/kv/kv.h"
+#include "store/state/common/suspension.h"
 
 #define PATH_BYTES (QUARANTINE_DIR_BYTES + 32)
 #define CLOCK_BEHIND_NS (60 * (int64_t)NS_PER_S)
@@ -28,6 +29,7 @@ struct exam {
     const char *key_file;
     struct keyring keyring;
     struct survey survey;
+    struct crash_history crashes;
     struct store_at state_at;
     log_index log_last;
     int denied_rc; /* An error that tells nothing about the store, such as missing permissions. */
@@ -166,6 +168,27 @@ static void examine_streams(struct exam *e, struct state *state)
     }
 }
 
+static void examine_crashes(struct exam *e, struct state *state)
+{
+    struct findings *f = &e->survey.findings;
+    struct work last = e->crashes.last;
+    if (last.kind == WORK_APPLY && last.number > e->state_at.index) {
+        findings_add(f, CONDITION_CRASHED, "This node crashed while it applied entry %" PRIu64 ".",
+                     last.number);
+    }
+    for (size_t i = 0; i < e->crashes.repeated_count; i++) {
+        struct work w = e->crashes.repeated[i];
+        char text[SUSPENSION_TEXT_BYTES];
+        if (w.kind == WORK_APPLY || w.number < suspension_resumes(state)) continue;
+        if (suspension_has(state, w)) continue; /* The survey has reported it. */
+        bool named = suspension_describe(state, w, text);
+        /* The last flush may be older than the consumer or stream. */
+        if (named || e->log_last > e->state_at.index)
+            findings_add(f, CONDITION_CRASHED, "This node crashed twice in %s.",
+                         named ? text : "the work of a recent consumer or stream");
+    }
+}
+
 static void examine_state(struct exam *e)
 {
     static const struct state_watcher no_watcher;
@@ -180,6 +203,7 @@ static void examine_state(struct exam *e)
     if (rc == 0) {
         e->state_at = o.at;
         examine_streams(e, state);
+        examine_crashes(e, state);
         state_close(state);
     }
     if (o.store != NULL) store_close(o.store);
@@ -244,6 +268,7 @@ bool doctor_store_examine(const char *store_dir, const char *key_file, struct wr
     e->survey.moment.now_ns = env_wall_ns(e->env);
     if (logger_open(&errors_only) == 0 && strlen(store_dir) + 16 < QUARANTINE_DIR_BYTES) {
         quarantine_init(&e->directory, e->env, store_dir);
+        crash_note_read(store_dir, e->survey.moment.now_ns / (int64_t)NS_PER_S, &e->crashes);
         obstacle = examine(e);
     }
     if (obstacle == NULL) {

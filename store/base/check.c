@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "store/base/crash_note.h"
 #include "store/base/logger.h"
 
 #define FRAMES_MAX 48
@@ -26,6 +27,7 @@ void check_on_fatal(void (*hear)(void *ctx, enum exit_reason reason, const char 
 /* The trace goes to stderr even when the log is a file: a supervisor keeps both. */
 static _Noreturn void die(enum exit_reason reason)
 {
+    if (reason == EXIT_BUG || reason == EXIT_MEMORY) crash_note_write();
     if (reason == EXIT_BUG) {
         void *frames[FRAMES_MAX];
         backtrace_symbols_fd(frames, backtrace(frames, FRAMES_MAX), STDERR_FILENO);

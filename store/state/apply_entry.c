@@ -99,7 +99,7 @@ static bool batch_left(const struct apply_entry *e)
     return e->next < e->decoded || reader_left(&e->commands) > 0;
 }
 
-bool state_apply_some(struct state *s, struct store_at at, struct slice payload, uint64_t until)
+static bool apply_some(struct state *s, struct store_at at, struct slice payload, uint64_t until)
 {
     struct apply_entry *e = &s->entry;
     CHECK(at.index > s->at.index);
@@ -121,6 +121,14 @@ bool state_apply_some(struct state *s, struct store_at at, struct slice payload,
     s->at = at;
     WATCH(s, entry_done);
     return true;
+}
+
+bool state_apply_some(struct state *s, struct store_at at, struct slice payload, uint64_t until)
+{
+    struct work outer = crash_note_set((struct work){.kind = WORK_APPLY, .number = at.index});
+    bool whole = apply_some(s, at, payload, until);
+    (void)crash_note_set(outer);
+    return whole;
 }
 
 void state_apply(struct state *s, log_index index, log_term term, struct slice payload)

@@ -7,6 +7,7 @@
  *   v                            u32 feature level; none: 1
  *   m                            level 4: i64 max_memory_store, i64 max_file_store
  *   y                            level 6: policies.h
+ *   n                            level 6: suspension.c
  *   a u32 account                text16 name, 7 x i64 and u8 limits
  *   z u32 account                level 5: text16 name, i64 time of issue, text32 JWT, empty if deleted
  *   s u32 stream                 u32 account, i64 created, u64 age_from, u64 dedup head, text32 last msg id
@@ -289,6 +290,7 @@ void rows_save(struct state *s)
     save_globals(&v);
     save_limits(&v);
     save_policies(&v);
+    if (suspension_save(s, begin(&v))) put(&v, row_key_of('n'));
     session_save(s);
     dedup_index_save_all(&s->ids);
     LIST_DRAIN (struct account, account, &s->dirty_accounts, dirty)

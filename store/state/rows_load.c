@@ -294,6 +294,7 @@ static const struct table tables[] = {
     {'m', "storage limits", 1, load_limits, NULL},
     {'y', "policies", 1, policies_load, NULL},
     {'g', "counters", 1, load_globals, NULL},
+    {'n', "list of suspended work", 1, suspension_load, NULL},
     {'a', "account", 5, load_account, NULL},
     {'z', "account's JWT", 5, load_account_jwt, NULL},
     {'o', "origin", 9, load_origin, NULL},

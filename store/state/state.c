@@ -79,6 +79,7 @@ void state_close(struct state *s)
     map_free(&s->consumers);
     map_free(&s->origins);
     free(s->due.heap);
+    free(s->suspensions.all);
     writer_free(&s->gone_rows);
     writer_free(&s->terminations);
     free(s->items);

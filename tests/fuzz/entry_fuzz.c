@@ -57,6 +57,7 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
     if (type == COMMAND_LEVEL) entry_put_level(w, &c.level);
     if (type == COMMAND_ACCOUNT_LIMITS) entry_put_account_limits(w, &c.account_limits);
     if (type == COMMAND_ACCOUNT_JWT) entry_put_account_jwt(w, &c.account_jwt);
+    if (type == COMMAND_SUSPEND) entry_put_suspend(w, &c.suspend);
     if (type == COMMAND_COPY) entry_put_copy(w, &c.copy);
     if (type == COMMAND_COPY_REMOTE) entry_put_copy_remote(w, &c.copy_remote);
     if (type == COMMAND_RESTORE) entry_put_restore(w, &c.restore);

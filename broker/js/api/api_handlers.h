@@ -14,6 +14,7 @@ api_handler api_stream_delete;
 api_handler api_stream_purge;
 /* Continues a purge that another node began for a front. */
 int api_stream_purge_resume(struct api_call *c, const struct session_result *kept);
+api_handler api_stream_resume;
 api_handler api_stream_snapshot;
 api_handler api_stream_restore;
 api_handler api_account_restorable;

@@ -255,6 +255,26 @@ int api_stream_info(struct api_call *c)
     return api_end(c);
 }
 
+/* ---- resume ---- */
+
+static int stream_resumed(struct api_call *c, const struct apply_result *r)
+{
+    json_out_u64(api_begin(c), "resumed", r->count);
+    return api_end(c);
+}
+
+/* The system account names the stream's account in a second token. */
+int api_stream_resume(struct api_call *c)
+{
+    bool own = c->tokens[1].bytes == 0;
+    struct text account = own ? text_of(c->account->account->name) : c->tokens[1];
+    const struct stream *s = state_stream(c->engine->o.state, account, c->tokens[0]);
+    if (s == NULL) return JS_STREAM_NOT_FOUND;
+    const struct command_suspend resume = {.stream = s->id, .kind = WORK_NONE};
+    entry_put_suspend(propose_open(c->engine->o.group, 64), &resume);
+    return api_propose(c, stream_resumed);
+}
+
 /* ---- delete, purge ---- */
 
 int api_stream_delete(struct api_call *c)

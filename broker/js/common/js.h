@@ -345,5 +345,6 @@ struct engine {
     struct pressure *pressure;
     struct publish_buffers *publishes;
     struct reply_rescue *rescue;
+    struct suspend *suspend;
     struct unreadable_waits *cold;
 };

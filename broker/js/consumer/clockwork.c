@@ -9,6 +9,7 @@
 
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/consumer/clockwork.h"
 #include "broker/js/consumer/local_consumer.h"
 #include "broker/js/consumer/push.h"
@@ -55,7 +56,7 @@ static void expiry_done(struct proposal *p, const void *result)
 void clockwork_arm(struct engine *e)
 {
     e->expiry_dirty = false;
-    if (!e->leads || e->expiry->proposed_in == e->epoch) return;
+    if (!e->leads || e->o.safe || e->expiry->proposed_in == e->epoch) return;
     uint32_t stream = 0;
     int64_t due = state_expiry_due(e->o.state, &stream);
     if (due == INT64_MAX) return;
@@ -73,6 +74,7 @@ static void clockwork_timer(struct env_timer *t)
     uint32_t stream = 0;
     e->expiry->at_ns = 0;
     if (!e->leads || e->expiry->proposed_in == e->epoch) return;
+    CHECK(!e->o.safe);
     int64_t due = state_expiry_due(e->o.state, &stream);
     if (due == INT64_MAX) return;
     if (due > engine_now(e)) {
@@ -119,6 +121,7 @@ static bool idle_used(const struct js_consumer *jc)
 {
     if (consumer_counting(jc->consumer) && !jc->unreadable) return true; /* nobody can yet */
     if (stream_restoring(jc->consumer->stream)) return true;
+    if (!jc->consumer->local && suspend_applies(jc->engine, suspend_delivery(jc))) return true;
     if (jc->push) return jc->bound || push_bound(jc);
     return jc->leader.waiting_count != 0 || !list_empty(&jc->client.pulls) ||
            !list_empty(&jc->client.pulls_over);

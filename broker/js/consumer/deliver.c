@@ -19,6 +19,7 @@
 
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/key_order.h"
@@ -42,6 +43,7 @@ bool deliver_paused(const struct js_consumer *jc)
 {
     int64_t until = jc->consumer->config.pause_until_ns;
     if (stream_restoring(jc->consumer->stream)) return true;
+    if (suspend_applies(jc->engine, suspend_delivery(jc))) return true;
     return until > 0 && until > env_wall_ns(jc->engine->o.env);
 }
 
@@ -498,9 +500,10 @@ void deliver_turn(struct js_consumer *jc)
     struct engine *e = jc->engine;
     engine_consumer_ref(jc);
     jc->unreadable = false;
-    if (jc->client.held != NULL) unreadable_release(jc);
-    if (!engine_decides(jc)) {
-        /* Another node's, or gone. */
+    bool suspended = suspend_applies(e, suspend_delivery(jc));
+    if (jc->client.held != NULL && !suspended) unreadable_release(jc);
+    if (!engine_decides(jc) || suspended) {
+        /* Another node's, gone, or suspended. */
     } else if (jc->consumer->local && consumer_counting(jc->consumer)) {
         deliver_count_local(jc);
     } else if (deliver_paused(jc)) {

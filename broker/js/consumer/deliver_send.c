@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/js/common/peer_messages.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/member_queue.h"
@@ -247,7 +248,8 @@ bool deliver_current(const struct js_consumer *jc)
 void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
 {
     struct engine *e = jc->engine;
-    if (e->leads) redeliver_delivered(jc, d->items, d->count);
+    bool suspended = suspend_applies(e, suspend_delivery(jc));
+    if (e->leads && !suspended) redeliver_delivered(jc, d->items, d->count);
     if (!deliver_ours(jc, d)) {
         /* The leader has not heard yet that the front has come here. Its former node may be dead.
          */
@@ -259,7 +261,8 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
     /* Without acks, apply takes it out of such a stream right behind this: now or never. */
     const struct consumer *c = jc->consumer;
     jc->cursor.patient = consumer_tracks(c) || c->stream->config.retention == RETENTION_LIMITS;
-    size_t out = jc->client.held == NULL && deliver_current(jc) ? deliver_out(jc, d) : 0;
+    bool sends = !suspended && jc->client.held == NULL && deliver_current(jc);
+    size_t out = sends ? deliver_out(jc, d) : 0;
     jc->cursor.patient = true;
     if (out < d->count && !unreadable_hold(jc, d, out))
         ack_undeliverable(jc, d->items + out, d->count - out);

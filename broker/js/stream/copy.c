@@ -17,6 +17,7 @@
 #include "broker/js/stream/copy.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/stream/remote_copy.h"
 #include "store/state/config/stream_rules.h"
 
@@ -261,6 +262,7 @@ static bool copy_stream(struct js_stream *js)
 static void attach_external(struct js_stream *js)
 {
     struct group *group = js->engine->o.group;
+    if (suspend_applies(js->engine, suspend_copy(js))) return;
     for (size_t i = 0; !js->stream->config.sealed && i < stream_source_count(js->stream); i++) {
         if (copy_config(js, i)->external_count == 0) continue;
         struct stream_source_info info = copy_info(js, i);
@@ -282,9 +284,12 @@ void copy_turn(struct engine *e)
         }
     }
     for (struct list_node *n = NULL; (n = list_first(&e->copy_due)) != NULL; list_remove(n)) {
-        if (!e->leads || e->disk_full) continue;
-        /* The stream keeps its place, and disk_room_release starts another turn. */
-        if (!copy_stream(CONTAINER_OF(n, struct js_stream, copy_due))) return;
+        struct js_stream *js = CONTAINER_OF(n, struct js_stream, copy_due);
+        if (!e->leads || e->disk_full || suspend_applies(e, suspend_copy(js))) continue;
+        struct work outer = crash_note_set(suspend_copy(js));
+        bool done = copy_stream(js);
+        (void)crash_note_set(outer);
+        if (!done) return; /* The stream keeps its place, and disk_room_release starts a turn. */
     }
 }
 

@@ -26,6 +26,7 @@
 #include "broker/js/codec/remote_consumer.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/remote_retire.h"
 #include "store/base/codec/header.h"
@@ -370,7 +371,9 @@ static bool on_delivery(struct sub *s, const struct message *m)
     struct ack_subject ack;
     if (text_starts(m->reply, TEXT("$JS.ACK.")) && ack_subject_parse(m->reply, &ack)) {
         if (!text_equal(ack.consumer, r->attempt.consumer)) return true;
+        struct work outer = crash_note_set(suspend_copy(r->js));
         take_message(r, m, &ack);
+        (void)crash_note_set(outer);
     } else if (text_starts(m->header, TEXT("NATS/1.0 100"))) {
         take_control(r, m);
     } else {

@@ -13,6 +13,7 @@
 #include "broker/js/codec/cron.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/common/suspend.h"
 #include "store/base/codec/header.h"
 #include "store/base/codec/zone.h"
 #include "store/base/err.h"
@@ -232,10 +233,9 @@ schedule_next(struct js_stream *js, struct schedule_item *item, int64_t now, uin
     return rc == 0 || rc == E_NOTFOUND;
 }
 
-void schedule_timer(struct wheel_entry *w)
+static void schedule_fire(struct js_stream *js)
 {
     struct schedule_item items[SCHEDULE_ITEMS];
-    struct js_stream *js = CONTAINER_OF(w, struct js_stream, schedule);
     struct engine *e = js->engine;
     int64_t now = schedule_now(e);
     uint64_t bytes = 0;
@@ -266,4 +266,13 @@ void schedule_timer(struct wheel_entry *w)
     js->firing_in = e->epoch;
     entry_put_fire(propose_open(e->o.group, 64 + at * 32), js->stream->id, items, (uint32_t)at);
     propose_close(e->o.group, &f->proposal);
+}
+
+void schedule_timer(struct wheel_entry *w)
+{
+    struct js_stream *js = CONTAINER_OF(w, struct js_stream, schedule);
+    if (suspend_applies(js->engine, suspend_schedule(js))) return;
+    struct work outer = crash_note_set(suspend_schedule(js));
+    schedule_fire(js);
+    (void)crash_note_set(outer);
 }

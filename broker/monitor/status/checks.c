@@ -12,6 +12,7 @@
 #include "cluster/net/tls_conf.h"
 #include "store/base/array.h"
 #include "store/state/stream/dead_letters.h"
+#include "store/state/common/suspension.h"
 
 #define SECOND_NS ((int64_t)NS_PER_S)
 #define DAY_S ((int64_t)24 * 60 * 60)
@@ -119,6 +120,9 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
     if (figures[VITAL_HELD_LEVEL] != 0) {
         findings_add(f, CONDITION_LEVEL_HELD, "%s holds feature level %" PRIu64 ".", name,
                      figures[VITAL_HELD_LEVEL]);
+    }
+    if (figures[VITAL_SAFE_MODE] != 0) {
+        findings_add(f, CONDITION_SAFE_MODE, "%s runs in safe mode.", name);
     }
     if (figures[VITAL_PORT_EXPOSED] != 0) {
         findings_add(f, CONDITION_CLUSTER_PORT_OPEN, "%s accepts any node.", name);
@@ -291,8 +295,19 @@ static bool has_limit(const struct stream_config *c)
            c->max_msgs > 0 || c->max_msgs_per_subject > 0 || c->sealed || objects;
 }
 
+static void check_suspensions(struct findings *f, const struct stream *s)
+{
+    char text[SUSPENSION_TEXT_BYTES];
+    struct work work;
+    for (size_t at = 0; suspension_next(s, &at, &work);) {
+        if (suspension_describe(s->state, work, text))
+            findings_add(f, CONDITION_WORK_SUSPENDED, "The cluster has suspended %s.", text);
+    }
+}
+
 bool checks_stream(struct findings *f, const struct stream *s, const struct store_counts *counts)
 {
+    check_suspensions(f, s);
     const struct stream_config *c = &s->config;
     bool full = c->discard == DISCARD_NEW && !c->sealed &&
                 (near_limit(counts->bytes, c->max_bytes) || near_limit(counts->msgs, c->max_msgs));

@@ -246,6 +246,7 @@ static void sample_jetstream(struct vitals *v, struct mono now)
     v->figures[VITAL_HELD_LEVEL] = holds ? level : 0;
     v->figures[VITAL_ENCRYPTION] = vitals_encryption(v->m->env);
     v->figures[VITAL_READ_LEASES] = v->m->o->read_leases;
+    v->figures[VITAL_SAFE_MODE] = v->m->o->engine.safe;
     v->figures[VITAL_DEFERRED_SYNC_NS] = group_times(p->group).deferred_sync;
     sample_long_sync(v, p->group, now);
     sample_syncs(v, p->group, now);

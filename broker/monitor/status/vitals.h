@@ -40,6 +40,7 @@ enum vital {
     VITAL_READ_LEASES,      /* 1: it has the setting read_leases. */
     VITAL_DEFERRED_SYNC_NS, /* Its setting deferred_sync. */
     VITAL_LONG_SYNC_NS,     /* The longest recent sync, if it took over two seconds. */
+    VITAL_SAFE_MODE,        /* 1: it runs in safe mode. */
     VITALS
 };
 

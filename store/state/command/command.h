@@ -38,6 +38,7 @@
     X(ACCOUNT_JWT,     LEVEL_ACCOUNT_JWT,    account_jwt,     needs_nothing,                 account_jwt_apply) \
     X(SERVER_LIMITS,   LEVEL_STORAGE_LIMITS, server_limits,   needs_nothing,                 storage_limits_apply_server) \
     X(POLICIES,        LEVEL_POLICIES,       policies,        needs_nothing,                 apply_stream_policies) \
+    X(SUSPEND,         LEVEL_SUSPEND,        suspend,         needs_nothing,                 suspension_apply) \
     X(LEVEL,           LEVEL_FIRST,          level,           needs_nothing,                 apply_level) \
     X(SESSION,         LEVEL_SESSIONS,       session,         needs_nothing,                 session_apply) \
     X(REPLY,           LEVEL_REPLY,          reply,           needs_nothing,                 apply_reply) \
@@ -76,6 +77,7 @@ struct command {
         struct command_reply reply;
         struct command_session session;
         struct command_survey survey;
+        struct command_suspend suspend;
     };
 };
 

@@ -78,6 +78,7 @@ static const struct format {
                                  WIRE_LIST(F(BOOL, account_jwt.restored)), LEVEL_RESTORE_DELETION},
     [COMMAND_SERVER_LIMITS]   = {WIRE_LIST(F(U64, server_limits.memory_bytes), F(U64, server_limits.file_bytes))},
     [COMMAND_POLICIES]        = {WIRE_LIST(F(U64, policies.node), F(TEXT16, policies.members), F(TEXT32, policies.rules))},
+    [COMMAND_SUSPEND]         = {WIRE_LIST(F(VARINT, suspend.stream), F(VARINT, suspend.consumer), F(U8, suspend.kind), F(VARINT, suspend.resumes))},
     [COMMAND_LEVEL]           = {WIRE_LIST(F(VARINT, level.level))},
     [COMMAND_SESSION]         = {WIRE_LIST(F(U64, session.id), F(VARINT, session.epoch), F(VARINT, session.known), F(VARINT, session.floor),
                                            F(U64, session.node), F(TEXT16, session.account))},

@@ -52,6 +52,7 @@ enum command_type {
     COMMAND_TAGGED,  /* In front of another command's type: the front's requests that it is for. */
     COMMAND_ACCOUNT_JWT, /* Stores or deletes the JWT of an account. */
     COMMAND_POLICIES, /* The policies in the configuration of one member. */
+    COMMAND_SUSPEND,     /* Suspends work that has crashed a node, or resumes it. */
     COMMAND_TYPES
 };
 
@@ -249,6 +250,12 @@ struct command_account_jwt {
     struct account_limits limits;
 };
 
+struct command_suspend {
+    uint32_t stream, consumer;
+    uint8_t kind;     /* enum work_kind. WORK_NONE resumes all work of the stream. */
+    uint64_t resumes; /* The crashes count only while suspension_resumes has this value. */
+};
+
 /* The bytes that all streams together may hold; -1 for no limit. */
 struct server_limits {
     int64_t memory_bytes, file_bytes;
@@ -306,6 +313,7 @@ ENTRY_PUT(entry_put_level, command_level, COMMAND_LEVEL)
 ENTRY_PUT(entry_put_reply, command_reply, COMMAND_REPLY)
 ENTRY_PUT(entry_put_account_limits, command_account_limits, COMMAND_ACCOUNT_LIMITS)
 ENTRY_PUT(entry_put_account_jwt, command_account_jwt, COMMAND_ACCOUNT_JWT)
+ENTRY_PUT(entry_put_suspend, command_suspend, COMMAND_SUSPEND)
 ENTRY_PUT(entry_put_server_limits, server_limits, COMMAND_SERVER_LIMITS)
 
 /* Writes the limits alone, so that a restore can compare them. */

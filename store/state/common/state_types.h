@@ -16,6 +16,7 @@
 #include "store/state/state.h"
 #include "store/state/stream/bulk.h"
 #include "store/state/stream/sources.h"
+#include "store/state/common/suspension.h"
 
 struct account {
     uint32_t id;
@@ -154,6 +155,7 @@ struct state {
     struct map consumers;     /* by id */
     struct map origins;       /* by node */
     struct sessions sessions;
+    struct suspensions suspensions;
     struct list dirty_accounts, dirty_streams, dirty_consumers, dirty_origins;
     struct writer gone_rows; /* Pairs of text16: a key to delete, and the end if it is a range. */
     struct dedup_pool ids;

@@ -91,6 +91,7 @@ def test_a_password_comes_through_an_alias_a_merge_key_and_a_variable(env):
         ({}, {"GANNET_CLUSTER_EXPECTED_NODES": "3"}, "cluster.expected_nodes", "3", "GANNET_CLUSTER_EXPECTED_NODES"),
         ({}, {"GANNET_CLUSTER_VOTER_WAIT": "1m"}, "jetstream.voter_wait", "60s", "GANNET_CLUSTER_VOTER_WAIT"),
         ({}, {"GANNET_DEFERRED_SYNC": "2s"}, "jetstream.deferred_sync", "2s", "GANNET_DEFERRED_SYNC"),
+        ({}, {"GANNET_SAFE_MODE": "true"}, "jetstream.safe_mode", "true", "GANNET_SAFE_MODE"),
         ({}, {"GANNET_READ_LEASES": "true"}, "jetstream.read_leases", "true", "GANNET_READ_LEASES"),
         ({}, {"GANNET_MEMORY_BUDGET": "1GB"}, "jetstream.memory_budget", str(1 << 30), "GANNET_MEMORY_BUDGET"),
         ({"oc/nats.yaml": LOGIN}, {"OC_CONFIG_DIR": "oc"}, "authorization.user", "kim", "oc/nats.yaml:2"),

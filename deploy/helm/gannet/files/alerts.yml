@@ -65,6 +65,24 @@ groups:
           summary: "Disks are full"
           description: "Free space is below the reserve on a majority of the voters. Publishes are refused. `gannet doctor` and the status page give the details."
           action: "Enlarge the volumes, or purge or delete streams. Publishing resumes by itself."
+      - alert: GannetWorkSuspended
+        expr: max by (job, namespace) (nats_gannet_condition{condition="work_suspended"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Work is suspended after crashes"
+          description: "The deliveries of a consumer, or the copying or the schedules of a stream, have crashed a node twice. No node does that work now. Its data is intact. `gannet doctor` and the status page give the details."
+          action: "Report the crash as a bug. Then delete the consumer or stream, or upgrade and run `gannet resume --stream NAME --account NAME`."
+      - alert: GannetSafeMode
+        expr: max by (job, namespace) (nats_gannet_condition{condition="safe_mode"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node runs in safe mode"
+          description: "A node was started with `--safe`. While it leads, the cluster has no deliveries, copies, schedules or expiry. `gannet doctor` and the status page give the details."
+          action: "Back up or delete what you need to, then start the node without `--safe`."
       - alert: GannetNodeDown
         expr: max by (job, namespace) (nats_gannet_condition{condition="node_down"}) > 0
         for: 5m
