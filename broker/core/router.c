@@ -206,13 +206,25 @@ static bool sub_hidden(const struct sub *s)
     return s->kind == SUB_INTERNAL || s->kind == SUB_ENGINE;
 }
 
-static size_t router_plain(struct matches *m, const struct message *msg, bool routed)
+static bool offer(struct router *r, struct sub *s, const struct message *msg)
+{
+    if (s->kind == SUB_CLIENT) r->receiver = (uintptr_t)s;
+    return s->deliver(s, msg);
+}
+
+uintptr_t router_receiver(const struct router *r)
+{
+    return r->receiver;
+}
+
+static size_t
+router_plain(struct router *r, struct matches *m, const struct message *msg, bool routed)
 {
     size_t delivered = 0;
     for (size_t i = 0; i < m->sub_count; i++) {
         struct sub *s = m->subs[i];
         if (s == NULL || (routed && sub_hidden(s))) continue;
-        if (s->deliver(s, msg)) delivered++;
+        if (offer(r, s, msg)) delivered++;
     }
     return delivered;
 }
@@ -248,7 +260,7 @@ static bool router_member(struct router *r,
         if (++at == g->member_count) at = 0;
         if (s == NULL || (routed && sub_hidden(s))) continue;
         if (choosy != 0 && (i < choosy) != (s->has_room == NULL || s->has_room(s))) continue;
-        if (s->deliver(s, msg)) return true;
+        if (offer(r, s, msg)) return true;
     }
     return false;
 }
@@ -396,10 +408,11 @@ router_publish_inbound(struct router *r, const struct message *msg, const struct
     struct account_router *ar = msg->account->router;
     if (ar == NULL) return 0;
     struct matches *m = router_enter(r, ar, message_route(msg));
+    r->receiver = 0;
     if (msg->again) return router_again(r, m, msg);
     size_t base = r->choice_count, served = r->served_count;
     size_t peers = in != NULL && in->local ? 0 : m->peer_count;
-    size_t delivered = in != NULL ? router_plain_inbound(m, msg, in) : router_plain(m, msg, false);
+    size_t delivered = in != NULL ? router_plain_inbound(m, msg, in) : router_plain(r, m, msg, false);
     for (uint32_t i = 0; i < m->group_count; i++)
         delivered += router_group(r, m, i, msg, in);
     if (msg->account->leaf != NULL) {
@@ -447,7 +460,7 @@ void router_publish_local(struct router *r,
     struct account_router *ar = msg->account->router;
     if (ar == NULL) return;
     struct matches *m = router_enter(r, ar, message_route(msg));
-    if (plain) (void)router_plain(m, msg, true);
+    if (plain) (void)router_plain(r, m, msg, true);
     for (size_t i = 0; i < count; i++) {
         const struct match_group *g = matches_find(m, queues[i]);
         if (g == NULL || router_member(r, m, g, msg, true)) continue;

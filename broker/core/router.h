@@ -109,6 +109,9 @@ void router_unsubscribe(struct router *r, struct sub *s); /* harmless when not s
  * on whatever node it is.
  * Returns the number of deliveries (peers included). 0 with a reply: the caller answers 503 (no responders). */
 size_t router_publish(struct router *r, const struct message *m);
+/* Identifies the client's subscription that the latest publish was offered to last. Returns 0 if
+ * there is none, as when only links and peers got it. */
+uintptr_t router_receiver(const struct router *r);
 /* Returns whether the message is this node's own answer to a client's request. */
 bool router_for_inbox(const struct message *m);
 /* Registers a callback for each such answer that router_publish could not deliver. NULL: none. */

@@ -273,7 +273,7 @@ static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const 
     enum ack_payload payload = ack_payload_parse(m->body, &argument);
     if (payload != ACK_PAYLOAD_PROGRESS) ack_extend_forget(jc, s->sseq);
     if (payload != ACK_PAYLOAD_UNKNOWN)
-        member_queue_acked(jc, s->cseq, payload == ACK_PAYLOAD_PROGRESS);
+        member_queue_acked(jc, s, payload == ACK_PAYLOAD_PROGRESS);
     switch (payload) {
     case ACK_PAYLOAD_ACK:
         advisory_ack(jc, s->sseq);

@@ -7,10 +7,12 @@
  * earlier one. If the member acks a later one, it has skipped this one, whose wait runs on.
  *
  * Acks count by their consumer sequence, so a member that works through duplicates makes progress
- * too. Nothing here is replicated: when this node dies, the waits run as they do without the
- * setting. Thread: loop. */
+ * too. Nothing here is replicated. A member that has come from another node acks deliveries that
+ * this one doesn't know; such an ack restarts the waits of all later deliveries to the same front,
+ * or to clients without one. Thread: loop. */
 #pragma once
 
+#include "broker/js/codec/ack_subject.h"
 #include "broker/js/consumer/deliver_send.h"
 
 #define MEMBER_QUEUE_MAX 65536 /* Deliveries of a consumer that one node follows. */
@@ -20,5 +22,5 @@ void member_queue_sent(struct js_consumer *jc,
                        const struct state_item *item,
                        const struct deliver_to *to);
 /* Notes an ack of any kind. `working` is true if the member keeps the message. */
-void member_queue_acked(struct js_consumer *jc, uint64_t cseq, bool working);
+void member_queue_acked(struct js_consumer *jc, const struct ack_subject *ack, bool working);
 void member_queue_free(struct js_consumer *jc);
