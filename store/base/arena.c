@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* Each stream and consumer keeps an arena for the few texts of its config, so the first chunks are
+ * small. With their headers, both sizes are a power of two. */
+#define FIRST_CHUNK_BYTES 224
 #define CHUNK_BYTES 4064
 #define ALIGN 16
 
@@ -30,7 +33,8 @@ void *arena_alloc(struct arena *a, size_t bytes)
     bytes = (bytes + ALIGN - 1) & ~(size_t)(ALIGN - 1);
     struct arena_chunk *c = a->chunks;
     if (c == NULL || c->bytes - c->used < bytes) {
-        size_t room = bytes > CHUNK_BYTES ? bytes : CHUNK_BYTES;
+        size_t least = a->bytes < 2 * FIRST_CHUNK_BYTES ? FIRST_CHUNK_BYTES : CHUNK_BYTES;
+        size_t room = bytes > least ? bytes : least;
         c = check_alloc(sizeof *c + room);
         c->bytes = room;
         c->next = a->chunks;
