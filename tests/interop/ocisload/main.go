@@ -10,6 +10,7 @@
 //	ocisload inflight -urls A,B,C [...]   until standard input ends: what becomes of writes when their node dies
 //	ocisload history  -urls A,B,C [...]   16 clients that record every request, for tests/chaos/front
 //	ocisload upload   -urls A,B,C [...]   a benchmark of the requests of one upload
+//	ocisload tenants  -urls A,B,C [...]   a benchmark of many ocis, each in its own account
 package main
 
 import (
@@ -117,9 +118,9 @@ func report(v any) {
 
 func main() {
 	commands := map[string]func([]string){"roles": roles, "registry": registryBench, "rewrite": rewrite, "fill": fill,
-		"inflight": inflight, "history": history, "upload": uploadBench}
+		"inflight": inflight, "history": history, "upload": uploadBench, "tenants": tenantsBench}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill|inflight|history|upload -urls URL[,URL...] [flags]; -h tells them")
+		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill|inflight|history|upload|tenants -urls URL[,URL...] [flags]; -h tells them")
 		os.Exit(2)
 	}
 	commands[os.Args[1]](os.Args[2:])
