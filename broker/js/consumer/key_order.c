@@ -27,7 +27,6 @@
 #define STEPS_MAX 4096      /* Messages that are examined for one pick. */
 #define SCAN_MAX 1000       /* Messages that one search for a subject examines. */
 #define FETCH_PAGES 64      /* Read together. */
-#define FETCH_WAITS_MAX 200 /* After so many, of 1 ms each, the loop reads the page. */
 
 struct key {
     struct list_node ready;
@@ -186,15 +185,14 @@ uint64_t key_order_available(const struct js_consumer *jc)
 enum step { STEP_FOUND, STEP_AGAIN, STEP_STOP };
 
 /* Returns true if the page is in memory. Otherwise it starts to read this page and the next ones,
- * and the consumer gets another turn soon. */
+ * and the consumer gets another turn after a read. */
 static bool page_fetched(struct js_consumer *jc, struct pending *set, struct pending_range page)
 {
-    if (pending_fetch(set, page.first) || jc->leader.order->waits++ >= FETCH_WAITS_MAX) return true;
+    if (unreadable_page(jc, set, page.first, &jc->leader.order->waits)) return true;
     for (unsigned i = 1; i < FETCH_PAGES && pending_range_after(set, page.last, &page); i++) {
         (void)pending_fetch(set, page.first);
     }
     jc->unreadable = true;
-    wheel_start_in(jc->engine->wheel, &jc->leader.pace, NS_PER_MS);
     return false;
 }
 

@@ -16,6 +16,7 @@
 
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
+#include "broker/js/consumer/unreadable.h"
 #include "broker/js/consumer/redeliver.h"
 #include "store/base/array.h"
 
@@ -29,9 +30,6 @@
 #define GIVE_UP_WORK 3         /* More for a message that is given up: every node applies that. */
 #define NOTES_DRIFT_NS ((int64_t)NS_PER_S)
 #define FETCH_PAGES 64 /* Read together. */
-#define FETCH_WAIT_NS NS_PER_MS
-#define FETCH_WAITS_MAX                                                                            \
-    200 /* After so many the loop reads the page, and so reports a failed read. */
 
 struct giving_up {
     struct proposal proposal;
@@ -182,7 +180,7 @@ static void page_skip(struct js_pass *pass, const struct pending_note *note, uin
 static bool page_fetched(struct js_consumer *jc, struct pending_range page, uint64_t now)
 {
     struct pending *set = &jc->consumer->pending;
-    if (pending_fetch(set, page.first) || jc->leader.pass.waits++ >= FETCH_WAITS_MAX) return true;
+    if (unreadable_page(jc, set, page.first, &jc->leader.pass.waits)) return true;
     for (unsigned i = 1; i < FETCH_PAGES && pending_range_after(set, page.last, &page); i++) {
         if (page_needed(jc, page.note, now)) (void)pending_fetch(set, page.first);
     }
@@ -257,9 +255,7 @@ static void pass_piece(struct js_consumer *jc)
     redeliver_exhaust(jc, &x);
     if (!more) {
         pass_end(jc, now);
-    } else if (pass->work < work_end) {
-        wheel_start_in(jc->engine->wheel, &jc->leader.redeliver, FETCH_WAIT_NS);
-    } else {
+    } else if (pass->work >= work_end) { /* Otherwise the pass waits for a page. */
         engine_consumer_later(jc);
     }
 }
@@ -280,7 +276,7 @@ void redeliver_scan(struct js_consumer *jc)
     struct js_pass *pass = &jc->leader.pass;
     if (pass->active) {
         /* Other clients' commands must not queue in the log after millions that give up. */
-        if (pass->giving_up == 0 && !wheel_pending(&jc->leader.redeliver)) pass_piece(jc);
+        if (pass->giving_up == 0 && !list_linked(&jc->cold)) pass_piece(jc);
         return;
     }
     if (!pass_wanted(jc)) return;

@@ -73,6 +73,16 @@ void unreadable_read(struct engine *e, struct js_read *r, const struct store_cur
     list_push_back(&e->cold->reads, &r->node);
 }
 
+bool unreadable_page(struct js_consumer *jc, const struct pending *set, stream_seq seq, unsigned *waits)
+{
+    if (pending_fetch(set, seq)) return true;
+    if (list_linked(&jc->cold)) return false;
+    if ((*waits)++ >= STORE_READ_TRIES) return true;
+    jc->cursor.waits = 0; /* The store does not say which page it has read. */
+    list_push_back(&jc->engine->cold->consumers, &jc->cold);
+    return false;
+}
+
 void unreadable_loaded(void *ctx, uint64_t block)
 {
     struct engine *e = ctx;

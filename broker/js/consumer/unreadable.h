@@ -17,6 +17,13 @@ NODISCARD bool unreadable_wait(struct engine *e, struct js_read *r);
 NODISCARD bool unreadable_again(struct engine *e, struct js_read *r);
 /* The consumer's next message can't be read: its turn comes again. */
 void unreadable_consumer(struct js_consumer *jc);
+/* Returns true if the consumer may use the page of `set` that has this sequence: it is in memory,
+ * or STORE_READ_TRIES waits have not brought it. Otherwise the consumer gets a turn after the next
+ * read. The caller sets *waits to 0 when it goes on to another page. */
+bool unreadable_page(struct js_consumer *jc,
+                     const struct pending *set,
+                     stream_seq seq,
+                     unsigned *waits);
 /* Items of a committed delivery from this one on wait. False: too many do. */
 NODISCARD bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, size_t from);
 void unreadable_release(struct js_consumer *jc); /* tries them again */
