@@ -5,9 +5,6 @@ fault also deletes its row. A name is the test's function with its parameters, a
 """
 
 FAULTS: dict[str, list[str]] = {
-    "A TTL such as .02m expires in a stream, but not in its mirror.": [
-        "test_a_set_up_that_once_failed_holds[ttl_in_a_mirror]",
-    ],
 }
 
 

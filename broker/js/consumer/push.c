@@ -17,7 +17,7 @@
 #include "broker/js/consumer/deliver.h"
 #include "broker/js/consumer/push.h"
 #include "broker/js/consumer/recall.h"
-#include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 
 #define PUSH_WINDOW_MAX ((int64_t)MIB(32))
 #define PUSH_WINDOW_MIN (PUSH_WINDOW_MAX / 16)
@@ -294,7 +294,7 @@ static bool push_fc_due(const struct js_consumer *jc)
 static void push_fc_ack(struct js_consumer *jc, struct text header)
 {
     stream_seq seq = 0;
-    struct text upto = publish_headers_find(header, TEXT("Nats-Last-Stream"));
+    struct text upto = header_find(header, "Nats-Last-Stream");
     if (text_to_u64(upto, &seq) && seq != 0) ack_gather(jc, seq, NULL);
 }
 

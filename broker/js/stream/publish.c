@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "broker/auth/callout/callout.h"
+#include "broker/core/request_info.h"
 #include "broker/core/sender.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
@@ -286,7 +287,7 @@ static struct text publish_clean(const struct state *state,
     if (h->line_bytes <= 10 && !h->add_rollup && !letter) return header;
     writer_init(w, header.bytes + 32);
     writer_put(w, "NATS/1.0\r\n", 10);
-    if (letter) publish_headers_put(w, DEAD_LETTERS_PUBLISHED, TEXT("true"));
+    if (letter) header_put_line(w, DEAD_LETTERS_PUBLISHED, TEXT("true"));
     writer_put(w, header.at + h->line_bytes, header.bytes - h->line_bytes);
     if (h->add_rollup) {
         w->bytes -= 2; /* the blank line */
@@ -380,15 +381,9 @@ publish_propose(struct js_stream *js, const struct message *m, const struct publ
 /* What came from another account says who sent it: that is for services, it isn't stored. */
 static struct text publish_anonymous(struct text header, struct writer *w)
 {
-    static const char info[] = "\r\nNats-Request-Info:";
-    const char *at = memmem(header.at, header.bytes, info, sizeof info - 1);
-    if (at == NULL) return header;
-    const char *end = header.at + header.bytes,
-               *next = memmem(at + 2, (size_t)(end - at - 2), "\r\n", 2);
-    if (next == NULL) return header;
-    writer_init(w, header.bytes);
-    writer_put(w, header.at, (size_t)(at - header.at));
-    writer_put(w, next, (size_t)(end - next));
+    if (header_line(header, REQUEST_INFO_HEADER).bytes == 0) return header;
+    header_extend_without(w, header, REQUEST_INFO_HEADER);
+    writer_put(w, "\r\n", 2);
     if (w->bytes <= sizeof "NATS/1.0\r\n\r\n" - 1) return (struct text){0};
     return writer_all(w);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/base/codec/header.h"
+#include "store/base/codec/old_ttl.h"
 #include "store/base/duration.h"
 #include "store/base/err.h"
 #include "store/state/common/apply_result.h"
@@ -101,13 +102,19 @@ int64_t state_expiry_due(struct state *s, uint32_t *stream)
     return INT64_MAX;
 }
 
+int64_t apply_clock_ttl(const struct stream *s, struct text header)
+{
+    bool current = state_level(s->state) >= LEVEL_TTL_GRAMMAR;
+    return current ? header_read_ttl(header) : old_ttl_read(header);
+}
+
 /* ---- markers ---- */
 
 static bool lives_forever(const struct stream *s, struct text header)
 {
     if (!s->config.allow_msg_ttl || header.bytes == 0) return false;
     struct text ttl = header_find(header, "Nats-TTL");
-    return header_ttl(header) < 0 || (ttl.bytes > 0 && ttl.at[0] == '-');
+    return apply_clock_ttl(s, header) < 0 || (ttl.bytes > 0 && ttl.at[0] == '-');
 }
 
 /* A marker, or a KV purge, says by itself that the subject is gone. */
@@ -295,7 +302,7 @@ static bool read_ttls(struct stream *s)
         }
         unread->from = m.seq + 1;
         bulk_charge(s, 1, store_msg_bytes(&m));
-        int64_t ttl_ns = m.header.bytes != 0 ? header_ttl(m.header) : 0;
+        int64_t ttl_ns = m.header.bytes != 0 ? apply_clock_ttl(s, m.header) : 0;
         int64_t age = age_clock_of(&s->state->age, apply_clock_stored_at(s, &m));
         if (ttl_ns > 0) ttl_add(s, (struct expiry_entry){apply_clock_after(age, ttl_ns), m.seq});
     }

@@ -22,6 +22,7 @@
 #include "store/state/config/fields.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/consumer/consumer_row.h"
+#include "store/state/stream/apply_clock.h"
 #include "store/state/stream/apply_counter.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_schedule.h"
@@ -77,7 +78,7 @@ static const char *const copy_drops[] = {SOURCE_HEADER ":", "Nats-Expected-", "N
 
 static void lengthen_ttl(const struct stream *s, struct writer *header)
 {
-    int64_t ttl_ns = stream_config_longer_ttl(&s->config, header_ttl(writer_all(header)));
+    int64_t ttl_ns = stream_config_longer_ttl(&s->config, apply_clock_ttl(s, writer_all(header)));
     if (ttl_ns == 0) return;
     struct writer longer;
     writer_init(&longer, header->bytes + 32);
@@ -150,7 +151,7 @@ static void read_headers(struct copy *c, struct command_publish *p, char *buffer
 {
     const struct stream_config *config = &c->to->config;
     if (p->header.bytes == 0) return;
-    if (config->allow_msg_ttl) p->ttl_ns = header_ttl(p->header);
+    if (config->allow_msg_ttl) p->ttl_ns = apply_clock_ttl(c->to, p->header);
     if (p->ttl_ns != 0) p->flags |= PUBLISH_TTL;
     if (dead_letters_is(c->to->state, p->header)) return;
     if (c->full_rules && config->duplicate_window_ns > 0)

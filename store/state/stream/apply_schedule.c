@@ -18,6 +18,7 @@
 #include "store/state/common/apply_result.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/config/fields.h"
+#include "store/state/stream/apply_clock.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"
 #include "store/state/stream/dead_letters.h"
@@ -190,7 +191,7 @@ static void firing_store(struct apply *a, struct stream *s, struct firing *f)
         .subject = apply_publish_subject(s, target, room),
         .header = {.at = at, .bytes = f->header_bytes},
         .body = {.at = at + f->header_bytes, .bytes = owner.bytes - f->header_bytes}};
-    c.ttl_ns = s->config.allow_msg_ttl ? header_ttl(c.header) : 0;
+    c.ttl_ns = s->config.allow_msg_ttl ? apply_clock_ttl(s, c.header) : 0;
     if (c.ttl_ns != 0) c.flags |= PUBLISH_TTL;
     if (header_find(f->header, "Nats-Schedule-Rollup").bytes != 0)
         c.flags |= PUBLISH_ROLLUP_SUBJECT;

@@ -4,6 +4,7 @@
 #include "store/base/limits.h"
 #include "store/base/subject_match.h"
 #include "store/state/common/apply_result.h"
+#include "store/state/stream/apply_clock.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"
 #include "store/state/stream/retention.h"
@@ -107,12 +108,6 @@ static void header_begin(struct writer *w, const struct store_msg *m, const char
     if (w->base[w->bytes - 1] != '\n') writer_put(w, "\r\n", 2);
 }
 
-static void header_add_number(struct writer *w, const char *name, uint64_t number)
-{
-    char digits[20];
-    header_put_line(w, name, (struct text){digits, text_put_u64(digits, number)});
-}
-
 /* Stores the open header block in `w` with the body, and frees the writer. Headers that told a
  * stream what to do, such as a message id or a rollup, have no effect a second time. Returns false,
  * with the reason in a's result, if the stream would not keep the message. */
@@ -132,7 +127,7 @@ static bool store_in(struct apply *a,
         .header = {at, header_bytes > HEADER_EMPTY_BYTES ? header_bytes : 0},
         .body = {at + header_bytes, body.bytes}};
     /* A restore reads the TTL from the header too, so it must count from the start. */
-    c.ttl_ns = to->config.allow_msg_ttl ? header_ttl(c.header) : 0;
+    c.ttl_ns = to->config.allow_msg_ttl ? apply_clock_ttl(to, c.header) : 0;
     if (c.ttl_ns != 0) c.flags |= PUBLISH_TTL;
     int rc = retention_wanted(to, subject)
                  ? apply_publish_check(a, to, &c)
@@ -159,10 +154,10 @@ static bool move_one(struct consumer *c, struct stream *to, const struct consume
     const char *reason = (p->deliveries & GIVEN_UP_TERMINATED) != 0 ? "terminated" : "max_deliver";
     header_put_line(&w, HEADER_PREFIX "Reason", text_of(reason));
     header_put_line(&w, HEADER_PREFIX "Stream", s->config.name);
-    header_add_number(&w, HEADER_PREFIX "Sequence", p->sseq);
+    header_put_number(&w, HEADER_PREFIX "Sequence", p->sseq);
     header_put_line(&w, HEADER_PREFIX "Subject", m.subject);
     header_put_line(&w, HEADER_PREFIX "Consumer", c->name);
-    header_add_number(&w, HEADER_PREFIX "Deliveries", p->deliveries & ~GIVEN_UP_TERMINATED);
+    header_put_number(&w, HEADER_PREFIX "Deliveries", p->deliveries & ~GIVEN_UP_TERMINATED);
     struct text subject = apply_publish_subject(to, c->config.dead_letter, room);
     bool stored = store_in(&attempt, to, subject, &w, m.body);
     c->counted.dead_refusal = attempt.result.error;
