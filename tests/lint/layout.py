@@ -15,7 +15,7 @@ def below(top: str, names: str) -> list[str]:
 
 # In each list, a folder may use itself and the folders after it.
 ENGINE_ORDER = below("broker/js", "api consumer stream common codec")
-CMD_ORDER = below("cmd", "ocis tool/import tool conf node common")
+CMD_ORDER = below("cmd", "ocis tool/backup tool/import tool conf node common")
 # The folders of these lists share their structs through one header, so only calls are checked, not includes.
 CALL_ORDERS = [
     below("store/state", "stream consumer paged common config command")

@@ -9,10 +9,10 @@
 #include <stdio.h>
 
 #include "broker/auth/backup_right.h"
-#include "cmd/tool/backup_history.h"
+#include "cmd/tool/backup/backup_history.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/restore_client.h"
-#include "cmd/tool/restore_kept.h"
+#include "cmd/tool/backup/restore_kept.h"
 #include "cmd/tool/tools.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"

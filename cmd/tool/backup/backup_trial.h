@@ -5,7 +5,7 @@
  * restore but are not stored, so the trial needs next to no disk space. */
 #pragma once
 
-#include "cmd/tool/backup_view.h"
+#include "cmd/tool/backup/backup_view.h"
 
 /* Tries every stream, and prints the reason for each that fails.
  * Errors: E_CORRUPT if a stream is damaged, else E_DENIED if one would be refused; E_IO. */

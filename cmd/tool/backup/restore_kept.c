@@ -1,9 +1,9 @@
 /* restore_kept.c - see restore_kept.h. */
-#include "cmd/tool/restore_kept.h"
+#include "cmd/tool/backup/restore_kept.h"
 
 #include <inttypes.h>
 
-#include "cmd/tool/backup_folder.h"
+#include "cmd/tool/backup/backup_folder.h"
 #include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/state/consumer/consumer.h"

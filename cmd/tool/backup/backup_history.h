@@ -8,7 +8,7 @@
  * reason. */
 #pragma once
 
-#include "cmd/tool/backup_view.h"
+#include "cmd/tool/backup/backup_view.h"
 
 /* Sets list->contents for the new backup that the view shows. */
 void backup_history_describe(struct backup_folder *f,

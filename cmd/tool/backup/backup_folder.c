@@ -1,4 +1,4 @@
-#include "cmd/tool/backup_folder.h"
+#include "cmd/tool/backup/backup_folder.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "cmd/tool/backup_history.h"
+#include "cmd/tool/backup/backup_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>

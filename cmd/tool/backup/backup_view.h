@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cmd/common/store_key.h"
-#include "cmd/tool/backup_folder.h"
+#include "cmd/tool/backup/backup_folder.h"
 #include "cmd/tool/progress.h"
 #include "store/state/state.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/tool/backup_view.h"
+#include "cmd/tool/backup/backup_view.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "cmd/tool/backup_trial.h"
+#include "cmd/tool/backup/backup_trial.h"
 
 #include <inttypes.h>
 #include <stdio.h>
