@@ -10,6 +10,7 @@
 #include "cmd/ocis/ocis.h"
 #include "cmd/program.h"
 #include "cmd/settings.h"
+#include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/import/tool_import.h"
 #include "cmd/tool/plain_output.h"
 #include "cmd/tool/tool_signal.h"

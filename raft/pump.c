@@ -137,6 +137,7 @@ void pump_uncache(struct group *g)
         bool sending = core_peek_leads(g->raft) && p->up && p->acked != 0;
         if (sending && p->acked < last) last = p->acked;
     }
+    if (archive_pin_is_read(g) && archive_pin_index(g) < last) last = archive_pin_index(g);
     log_uncache(g->log, last);
 }
 

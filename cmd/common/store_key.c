@@ -52,7 +52,8 @@ static int take_file(const char *path, char buffer[STORE_KEY_BYTES_MAX + 1], con
     return wrong == NULL ? 0 : E_KEY;
 }
 
-int store_key_unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file)
+static int
+unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file, bool create)
 {
     char key[STORE_KEY_BYTES_MAX + 1];
     char prev_key[STORE_KEY_BYTES_MAX + 1];
@@ -62,8 +63,18 @@ int store_key_unlock(struct keyring *k, struct env *env, const char *dir, const 
                        &s.key);
     if (rc == 0)
         rc = take_file(variable_value("GANNET_STORE_PREV_KEY_FILE"), prev_key, &s.prev_key);
-    if (rc == 0) rc = keyring_read(k, env, dir, &s);
+    if (rc == 0) rc = create ? keyring_open(k, env, dir, &s, false) : keyring_read(k, env, dir, &s);
     explicit_bzero(key, sizeof key);
     explicit_bzero(prev_key, sizeof prev_key);
     return rc;
+}
+
+int store_key_unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file)
+{
+    return unlock(k, env, dir, key_file, false);
+}
+
+int store_key_create(struct keyring *k, struct env *env, const char *dir, const char *key_file)
+{
+    return unlock(k, env, dir, key_file, true);
 }

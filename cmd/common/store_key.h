@@ -18,3 +18,6 @@ bool store_key_in_environment(void);
  * of `gannet server`. */
 NODISCARD int
 store_key_unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file);
+/* The same with keyring_open, for a tool that encrypts files of its own. */
+NODISCARD int
+store_key_create(struct keyring *k, struct env *env, const char *dir, const char *key_file);

@@ -18,6 +18,7 @@
 #include "cluster/recovery/file_digest.h"
 #include "cluster/recovery/manifest.h"
 #include "cmd/node/node_codes.h"
+#include "cmd/node/node_follow.h"
 #include "cmd/node/node_impl.h"
 #include "store/base/cipher/cipher_file.h"
 #include "store/base/err.h"
@@ -45,6 +46,7 @@ struct node_backup {
     struct read_index read;
     log_index needed;
     struct env_timer watch, retry;
+    struct node_follow follow;
     /* The worker owns these, and the manifest, during STEP_JOB. */
     struct env_worker *worker;
     struct env_job job;
@@ -276,6 +278,17 @@ static const char *serve_file(struct node_backup *b, const struct message *m, bo
     return NULL;
 }
 
+/* Answers at once, and returns an empty text then. */
+static const char *serve_log(struct node_backup *b, const struct message *m)
+{
+    struct writer result = {0};
+    writer_u8(&result, '+');
+    int rc = node_follow_serve(&b->follow, b->node, m->body, &result);
+    if (rc == 0) send_to(b, m->from, m->reply, writer_all(&result));
+    writer_free(&result);
+    return rc == 0 ? "" : "-malformed request";
+}
+
 static const char *serve(struct node_backup *b, const struct message *m)
 {
     if (m->reply.bytes >= sizeof b->client) return "-the reply subject is too long";
@@ -284,6 +297,7 @@ static const char *serve(struct node_backup *b, const struct message *m)
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "OPEN"))) return open_checkpoint(b);
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "READ"))) return serve_file(b, m, true);
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DIGEST"))) return serve_file(b, m, false);
+    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "LOG"))) return serve_log(b, m);
     if (!text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DONE"))) return "-unknown request";
     broker_backup_completed(b->node->broker);
     return "+";
@@ -296,7 +310,7 @@ static bool on_request(struct sub *sub, const struct message *m)
     if (m->reply.bytes == 0 || !from_client) return false;
     const char *reply = serve(b, m);
     if (reply != NULL) {
-        send_to(b, m->from, m->reply, text_of(reply));
+        if (reply[0] != '\0') send_to(b, m->from, m->reply, text_of(reply));
         return true;
     }
     (void)snprintf(b->client, sizeof b->client, "%.*s", (int)m->reply.bytes, m->reply.at);
@@ -342,6 +356,7 @@ void node_backup_free(struct node_backup *b)
     if (b->worker != NULL) adopt_remove_checkpoint(b->env, b->dir);
     manifest_free(&b->manifest);
     writer_free(&b->result);
+    node_follow_free(&b->follow);
     sender_release(b->sender);
     free(b);
 }

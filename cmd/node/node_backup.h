@@ -8,6 +8,7 @@
  *   OPEN                                              the checkpoint's manifest (manifest.h)
  *   DIGEST   u64 id, u32 file                         FILE_DIGEST_CHARS characters (file_digest.h)
  *   READ     u64 id, u32 file, u64 offset, u32 bytes  those bytes of the file
+ *   LOG      see node_follow.h
  *   DONE                                              nothing; monitoring records the time
  *
  * A node keeps one checkpoint and serves one request at a time. It deletes the checkpoint when the

@@ -44,6 +44,8 @@ int restore_client_begin(struct restore_client *r,
     json_out_raw(&j, "config", request->config);
     if (request->account.bytes != 0) json_out_text(&j, "account", request->account);
     if (request->resume != 0) json_out_i64(&j, "resume", request->resume);
+    if (request->replaces != 0) json_out_i64(&j, "replaces", request->replaces);
+    if (request->no_subjects) json_out_bool(&j, "no_subjects", true);
     if (request->limits.bytes != 0) json_out_base64(&j, "limits", request->limits);
     (void)snprintf(subject, sizeof subject, "$JS.API.%s.RESTORE.%s",
                    request->account.bytes != 0 ? "ACCOUNT" : "STREAM", request->stream);

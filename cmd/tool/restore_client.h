@@ -25,6 +25,8 @@ struct restore_request {
     struct text account; /* For the system account; empty for the client's own. */
     int64_t resume;      /* The source stream's time of creation (broker/js/api/restore.c), or 0. */
     struct text limits;  /* The account's limits at the source, for the system account; or empty. */
+    int64_t replaces;    /* The system account may have the stream of this time of creation deleted. */
+    bool no_subjects;    /* The stream does not get its name as its subject. */
 };
 
 /* All calls fail as those of tool_client do, with E_DENIED if the server refuses, and E_EXISTS if

@@ -2,12 +2,10 @@
  * returns the exit status. */
 #pragma once
 
-int tool_backup(int argc, char **argv);
 int tool_doctor(int argc, char **argv);
 int tool_failover(int argc, char **argv);
 int tool_level(int argc, char **argv);
 int tool_redrive(int argc, char **argv);
-int tool_restore(int argc, char **argv);
 int tool_salvage(int argc, char **argv);
 
 /* If root runs the tool, switches to the owner of the directory, because the server may be unable

@@ -57,7 +57,7 @@ systemctl try-restart gannet.service || true
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now gannet-backup.timer gannet.service || true
+    systemctl disable --now gannet-backup.timer gannet-backup-follow.service gannet.service || true
 fi
 
 %postun

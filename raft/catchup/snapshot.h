@@ -2,6 +2,7 @@
  * head of its log, ours is recorded as trimmed. State never travels this way. Thread: loop. */
 #pragma once
 
+#include "raft/catchup/archive_pin.h"
 #include "raft/group.h"
 
 struct conf;
@@ -15,6 +16,7 @@ struct snapshot {
     bool armed;     /* the core may take one */
     log_index keep; /* last entry to drop */
     uint64_t backlog_bytes; /* The log's least size since a checkpoint last pinned it. */
+    struct archive_pin archive;
 };
 
 /* Arms when the log is over its limits and the store no longer needs its head. */

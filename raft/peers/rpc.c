@@ -51,6 +51,7 @@ static const uint16_t rpc_fields[RPC_TYPES] = {
     [RPC_APPLIED_ASK]    = INDEX,
     [RPC_APPLIED]        = INDEX,
     [RPC_UPTIME]         = NUMBER | INDEX,
+    [RPC_ARCHIVED]       = NUMBER | INDEX,
     [RPC_SURVIVOR_ASK]   = TERM | INDEX | INDEX_TERM | FLAGS,
     [RPC_SURVIVOR_LOG]   = NUMBER | INDEX | INDEX_TERM | COMMIT,
     [RPC_LEASE_ASK]      = NUMBER,

@@ -55,6 +55,7 @@ enum rpc_type {
     /* Feature level 6 (survivors.h): */
     RPC_SURVIVOR_ASK, /* term, index, index_term; with RPC_YES: send the entries after that one */
     RPC_SURVIVOR_LOG, /* number (first), index (last), index_term, commit (where to continue) */
+    RPC_ARCHIVED,     /* index, number (a time): how far a following backup is (archive_pin.h) */
     RPC_TYPES
 };
 enum rpc_flag {

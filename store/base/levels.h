@@ -92,6 +92,8 @@ enum {
     LEVEL_RESTORE_DELETION = 6, /* A restore carries the deletion of an account's JWT over. */
     LEVEL_RESTORE_CANCELLED = 6, /* A cancelled schedule stays cancelled in a restore. */
     LEVEL_SOURCE_HISTORY = 6,   /* Mirrors and sources recognize their origin (source_history.h). */
+    LEVEL_ARCHIVE_PIN = 6,      /* Nodes tell each other how far a following backup has come. */
+    LEVEL_RESTORE_BESIDE = 6,   /* A restored stream may have no subjects. */
     LEVEL_SURVIVORS = 6,        /* Before a failover, surviving voters send their newer entries. */
 
     LEVEL_OLDEST_RELEASE = 3,

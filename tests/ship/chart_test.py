@@ -139,6 +139,14 @@ def test_the_api_server_accepts_it_as_restricted(kube, values):
     assert output.count("(server dry run)") == len(objects)
 
 
+def test_a_following_backup_takes_the_place_of_the_nightly_one():
+    objects = render({"backup": {"enabled": True, "follow": True}})
+    spec = find(objects, "Deployment")["spec"]
+    assert "--follow" in spec["template"]["spec"]["containers"][0]["command"]
+    assert spec["selector"]["matchLabels"].items() <= spec["template"]["metadata"]["labels"].items()
+    assert all(each["kind"] != "CronJob" for each in objects)
+
+
 def test_an_earlier_image_gets_settings_that_it_knows():
     tls = {"clients": {"secretName": "tls"}}
     values = {"image": {"tag": "0.2.0"}, "auth": {"existingSecret": "mine"}, "backup": {"enabled": True}, "tls": tls}

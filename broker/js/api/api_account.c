@@ -112,13 +112,18 @@ static void put_kept(struct json_out *j, const struct stream *s, const struct re
     struct store_span rest;
     uint64_t later = 0;
     uint64_t consumers = 0;
+    uint64_t lasting = 0;
     if (b->last_seq < counts.last &&
         store_count_some(s->store, b->last_seq + 1, NULL, 0, UINT64_MAX, &later, &rest) != 0)
         return;
     LIST_FOREACH (const struct consumer, c, &s->consumer_list, in_stream) {
+        lasting += backup_consumer_lasts(c);
         consumers += backup_consumer_lasts(c) && c->created_ns <= b->consumer_ns;
     }
     json_out_bool(j, "counted", true);
+    json_out_u64(j, "last_seq", counts.last);
+    json_out_u64(j, "all_messages", counts.msgs);
+    json_out_u64(j, "all_consumers", lasting);
     json_out_u64(j, "messages", counts.msgs - later);
     json_out_u64(j, "consumers", consumers);
 }

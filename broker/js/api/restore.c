@@ -11,7 +11,9 @@
  *
  * Two extensions serve Gannet's tools:
  * - ACCOUNT.RESTORE is the same request for the system account, which names the "account". It
- *   may add the account's "limits" at the source: if they are the same here, they do not apply.
+ *   may add the account's "limits" at the source: if they are the same here, they do not apply. With
+ *   "replaces", a time of creation, it first deletes that stream. "no_subjects" leaves out the
+ *   default subject.
  * - With "resume", the source stream's time of creation, silence or an early empty chunk leave the
  *   unfinished stream in place. A later request with that time continues after its "last_seq". */
 #include <stdio.h>
@@ -61,7 +63,7 @@ struct restore {
     enum { JOB_NONE, JOB_RUNNING, JOB_DONE } job_state;
     struct text records; /* What restore_input_next gave, */
     const char *why;     /* or why it refused. */
-    bool resumable, system;
+    bool resumable, system, no_subjects;
     bool finishing; /* The last command has been proposed. */
     bool working; /* restore_work is on the stack. */
     bool stopped;
@@ -359,6 +361,9 @@ static void restore_finish(struct restore *r, struct text reply)
     json_out_new(&j);
     stream_config_encode(&r->config, &j, NULL);
     c.config = json_out_all(&j);
+    if (r->no_subjects)
+        c.config = text_of(arena_print(&r->arena, RESTORE_RULES_NO_SUBJECTS "%.*s",
+                                       (int)c.config.bytes - 1, c.config.at + 1));
     restore_propose(r, reply, &c, true);
     json_out_free(&j);
 }
@@ -490,12 +495,14 @@ static bool restore_receive(struct sub *sub, const struct message *m)
 
 struct restore_body {
     struct text config, state, account, limits;
-    int64_t resume;
+    int64_t resume, replaces;
+    bool no_subjects;
 };
 static const struct json_in_field restore_fields[] = {
     JSON_IN(restore_body, config, RAW),   JSON_IN(restore_body, state, RAW),
     JSON_IN(restore_body, account, TEXT), JSON_IN(restore_body, limits, BASE64),
-    JSON_IN(restore_body, resume, I64),
+    JSON_IN(restore_body, resume, I64),   JSON_IN(restore_body, replaces, I64),
+    JSON_IN(restore_body, no_subjects, BOOL),
 };
 
 static void restore_announce(struct restore *r, const struct api_call *c, const struct stream *s)
@@ -539,6 +546,8 @@ static int restore_open(struct api_call *c, const struct stream *stream)
     struct restore *r = check_alloc(sizeof *r);
     int rc = decode_config(e, b.config, &r->config, &error);
     CHECK(rc == 0); /* api_stream_restore has decoded the same bytes. */
+    r->no_subjects = b.no_subjects;
+    if (r->no_subjects) r->config.subject_count = 0;
     r->engine = e;
     r->account = c->account;
     r->account->restores++;
@@ -586,6 +595,7 @@ static int restore_refusal(const struct api_call *c, const struct restore_body *
     bool system = (c->endpoint->flags & API_SYSTEM) != 0;
     if (!text_equal(name, c->tokens[0])) return JS_STREAM_MISMATCH;
     if (system != (b->account.bytes != 0)) return JS_BAD_REQUEST;
+    if (!system && (b->replaces != 0 || b->no_subjects)) return JS_BAD_REQUEST;
     const struct account *target = system ? accounts_get(c->engine->o.accounts, b->account) : NULL;
     if (system && (target == NULL || !target->jetstream)) return JS_NOT_ENABLED_FOR_ACCOUNT;
     if (c->engine->disk_full) return JS_STORAGE_RESOURCES_EXCEEDED;
@@ -636,6 +646,11 @@ int api_stream_restore(struct api_call *c)
         command.flags = restore_flags(c, &b);
     } else if ((b.account.bytes != 0 || b.resume != 0) && command.level < LEVEL_BACKUP) {
         command.level = LEVEL_BACKUP;
+    }
+    if (b.replaces != 0 && s != NULL && s->created_ns == b.replaces) {
+        const struct command_stream_delete deletion = {.stream = s->id};
+        entry_put_stream_delete(propose_open(c->engine->o.group, 64), &deletion);
+        propose_close(c->engine->o.group, NULL);
     }
     entry_put_restore(propose_open(c->engine->o.group, b.config.bytes + command.account.bytes + 64),
                       &command);

@@ -31,6 +31,7 @@ static const struct json_in_field list_fields[] = {
     JSON_IN(backup_list, format, U64),
     JSON_IN(backup_list, index, U64),
     JSON_IN(backup_list, term, U64),
+    JSON_IN(backup_list, time_ns, I64),
     JSON_IN(backup_list, cluster, TEXT),
     JSON_IN_AS("cluster_id", backup_list, contents.cluster_id, JSON_IN_TEXT),
     JSON_IN_AS("streams", backup_list, contents.streams, JSON_IN_U64),
@@ -60,20 +61,36 @@ int backup_exit_status(int rc)
     return rc == 0 ? 0 : EXIT_USAGE;
 }
 
-int backup_folder_open(struct backup_folder *f, const char *dir, const char *key_file, bool write)
+/* Creates dir/`made` unless that is NULL, and locks dir/`locked`. */
+static int
+open_locked(struct backup_folder *f, const char *dir, const char *made, const char *locked)
 {
-    *f = (struct backup_folder){.env = env_uv_new(), .key_file = key_file, .lock = -1};
     (void)umask(S_IRWXG | S_IRWXO); /* A backup holds the messages of every account. */
-    int rc = write ? f->env->ops->mkdir(f->env, arena_print(&f->arena, "%s/files", dir)) : 0;
-    if (rc != 0) return backup_fail(rc, "cannot create %s/files: %s", dir, err_text(rc));
+    int rc =
+        made != NULL ? f->env->ops->mkdir(f->env, arena_print(&f->arena, "%s/%s", dir, made)) : 0;
+    if (rc != 0) return backup_fail(rc, "cannot create %s/%s: %s", dir, made, err_text(rc));
     f->dir = realpath(dir, NULL);
-    if (f->dir != NULL) f->lock = open(f->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (f->dir != NULL)
+        f->lock = open(arena_print(&f->arena, "%s/%s", f->dir, locked),
+                       O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (f->lock < 0) return backup_fail(E_IO, "cannot open %s: %s", dir, strerror(errno));
     /* Some network file systems cannot lock a directory. That is no reason to go without a backup.
      */
-    if (flock(f->lock, (write ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    if (flock(f->lock, (made != NULL ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return backup_fail(E_BUSY, "another gannet command is using %s; wait for it", dir);
     return 0;
+}
+
+int backup_folder_open(struct backup_folder *f, const char *dir, const char *key_file, bool write)
+{
+    *f = (struct backup_folder){.env = env_uv_new(), .key_file = key_file, .lock = -1};
+    return open_locked(f, dir, write ? "files" : NULL, ".");
+}
+
+int backup_folder_open_log(struct backup_folder *f, const char *dir, const char *key_file)
+{
+    *f = (struct backup_folder){.env = env_uv_new(), .key_file = key_file, .lock = -1};
+    return open_locked(f, dir, "log", "log");
 }
 
 void backup_folder_close(struct backup_folder *f)
@@ -101,9 +118,10 @@ bool backup_folder_matches(const struct backup_folder *f, const char *path, stru
 
 /* ---- names ---- */
 
-/* Lists the names that end in the suffix, without it, in order. */
-static int
-list_names(struct backup_folder *f, const char *dir, const char *suffix, struct backup_names *out)
+int backup_folder_list(struct backup_folder *f,
+                       const char *dir,
+                       const char *suffix,
+                       struct backup_names *out)
 {
     struct names all = {0};
     int rc = f->env->ops->dir_list(f->env, dir, names_add, &all);
@@ -121,7 +139,7 @@ list_names(struct backup_folder *f, const char *dir, const char *suffix, struct 
 
 int backup_folder_names(struct backup_folder *f, struct backup_names *out)
 {
-    return list_names(f, f->dir, BACKUP_SUFFIX, out);
+    return backup_folder_list(f, f->dir, BACKUP_SUFFIX, out);
 }
 
 /* ---- reading ---- */
@@ -208,6 +226,7 @@ static struct text encode(struct arena *a, const struct backup_list *list)
     json_out_u64(&j, "format", is_encrypted(list) ? FORMAT_ENCRYPTED : FORMAT);
     json_out_u64(&j, "index", list->index);
     json_out_u64(&j, "term", list->term);
+    json_out_i64(&j, "time_ns", list->time_ns);
     json_out_text(&j, "cluster", list->cluster);
     json_out_text(&j, "cluster_id", list->contents.cluster_id);
     json_out_u64(&j, "streams", list->contents.streams);
@@ -230,7 +249,7 @@ static struct text encode(struct arena *a, const struct backup_list *list)
     return text_of(arena_print(a, "%.*s\n%s\n", (int)json.bytes, json.at, digest.text));
 }
 
-static const char *name_for_now(struct backup_folder *f)
+const char *backup_folder_name_now(struct backup_folder *f)
 {
     struct timespec now;
     struct tm utc;
@@ -242,7 +261,7 @@ static const char *name_for_now(struct backup_folder *f)
 
 int backup_folder_save(struct backup_folder *f, struct backup_list *list)
 {
-    list->name = name_for_now(f);
+    list->name = backup_folder_name_now(f);
     const char *name = arena_print(&f->arena, "%s" BACKUP_SUFFIX, list->name);
     int rc = f->env->ops->dir_sync(f->env, arena_print(&f->arena, "%s/files", f->dir));
     if (rc == 0) rc = file_replace(f->env, f->dir, name, "list.part", encode(&f->arena, list));
@@ -263,7 +282,7 @@ static int remove_unneeded(struct backup_folder *f, struct names *needed)
     struct backup_names files;
     if (needed->count == 0) return 0;
     qsort((void *)needed->at, needed->count, sizeof *needed->at, array_compare_strings);
-    int rc = list_names(f, dir, "", &files);
+    int rc = backup_folder_list(f, dir, "", &files);
     for (size_t i = 0; rc == 0 && i < files.count; i++) {
         bool ours = file_digest_valid((struct text){files.at[i], strcspn(files.at[i], ".")});
         if (ours && bsearch((void *)&files.at[i], (void *)needed->at, needed->count,

@@ -4,6 +4,7 @@
  *   files/DIGEST.part   one that is being fetched
  *   NAME.backup         a line of JSON that describes one backup and lists its files, then that
  *                       line's digest
+ *   log/                the archive of the log (log_archive.h)
  *
  * NAME is the time in UTC, so names sort by age. Backups share their files. A backup exists only
  * once its list does, and the list is written last. Every call that fails has printed the reason.
@@ -14,6 +15,7 @@
 #include "store/base/json_in.h"
 
 #define BACKUP_PATH_BYTES 4500
+#define BACKUP_NAME_CHARS 20
 #define BACKUP_SUFFIX ".backup"
 
 struct backup_folder {
@@ -39,6 +41,7 @@ struct backup_contents {
 struct backup_list {
     const char *name;
     uint64_t format, index, term;
+    int64_t time_ns;     /* The time of that entry; 0 before version 0.4.0. */
     struct text cluster; /* The cluster's name, or a single server's. May be empty. */
     struct backup_contents contents;
     struct json_in_list files; /* struct backup_file */
@@ -58,6 +61,9 @@ int backup_exit_status(int rc);
 /* Opens the folder, and locks it against a writer. It must be closed even if this fails. */
 NODISCARD int
 backup_folder_open(struct backup_folder *f, const char *dir, const char *key_file, bool write);
+/* The same for the writer of the log's archive. It locks only that, against another one. */
+NODISCARD int
+backup_folder_open_log(struct backup_folder *f, const char *dir, const char *key_file);
 void backup_folder_close(struct backup_folder *f);
 /* Writes the path of a file, with a suffix, to `out`, which has BACKUP_PATH_BYTES. */
 void backup_folder_path(const struct backup_folder *f,
@@ -66,6 +72,13 @@ void backup_folder_path(const struct backup_folder *f,
                         char *out);
 /* Returns whether the file at a path has the digest. Prints nothing. */
 bool backup_folder_matches(const struct backup_folder *f, const char *path, struct text digest);
+/* Lists the names in a directory that end in the suffix, without it, in order. */
+NODISCARD int backup_folder_list(struct backup_folder *f,
+                                 const char *dir,
+                                 const char *suffix,
+                                 struct backup_names *out);
+/* Returns the name that a backup would get now. */
+const char *backup_folder_name_now(struct backup_folder *f);
 /* Lists the names of all backups, oldest first. */
 NODISCARD int backup_folder_names(struct backup_folder *f, struct backup_names *out);
 /* Loads the backup of that name, or the newest if it is NULL. */

@@ -75,6 +75,7 @@ void backup_history_describe(struct backup_folder *f,
 {
     struct history h = load_history(f);
     count_contents(f, v, &list->contents);
+    list->time_ns = state_now(v->state).ns;
     /* A node that has joined since may have a smaller id. The cluster keeps the id that it had. */
     for (size_t i = 0; i < h.count; i++) {
         if (same_cluster(v, &h.at[i])) list->contents.cluster_id = h.at[i].contents.cluster_id;

@@ -1,9 +1,12 @@
 #include "cmd/tool/backup/backup_view.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/recovery/adopt.h"
@@ -15,9 +18,28 @@
 #define CACHE_BYTES MIB(16)
 #define BUDGET_BYTES MIB(128)
 
-static int
-link_files(struct backup_view *v, struct backup_folder *f, const struct backup_list *list)
+static int copy_file(const char *from, const char *to, struct progress *progress)
 {
+    int in = open(from, O_RDONLY | O_CLOEXEC);
+    int out = in < 0 ? -1 : open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    ssize_t bytes = out < 0 ? -1 : 1;
+    while (bytes > 0) {
+        bytes = sendfile(out, in, NULL, MIB(8));
+        if (bytes > 0) progress_add(progress, (uint64_t)bytes);
+    }
+    int error = errno;
+    if (in >= 0) (void)close(in);
+    if (out >= 0) (void)close(out);
+    errno = error;
+    return bytes == 0 ? 0 : -1;
+}
+
+static int link_files(struct backup_view *v,
+                      struct backup_folder *f,
+                      const struct backup_list *list,
+                      bool copy)
+{
+    struct progress progress = progress_start("Copying the backup");
     const struct backup_file *files = list->files.at;
     const char *tmp = getenv("TMPDIR");
     char target[BACKUP_PATH_BYTES];
@@ -29,10 +51,13 @@ link_files(struct backup_view *v, struct backup_folder *f, const struct backup_l
                            strerror(errno));
     }
     for (size_t i = 0; i < list->files.count; i++) {
+        progress.total += files[i].bytes;
+    }
+    for (size_t i = 0; i < list->files.count; i++) {
         const char *path = arena_print(&f->arena, "%s/%s", v->dir, files[i].name.at);
         backup_folder_path(f, files[i].digest, "", target);
-        if (symlink(target, path) != 0)
-            return backup_fail(E_IO, "cannot create %s: %s", path, strerror(errno));
+        if ((copy ? copy_file(target, path, &progress) : symlink(target, path)) != 0)
+            return backup_fail(E_IO, "cannot create %s: %s; set TMPDIR", path, strerror(errno));
     }
     return 0;
 }
@@ -114,13 +139,14 @@ static void list_streams(struct backup_view *v)
 
 /* ---- the view ---- */
 
-int backup_view_open(struct backup_view *v, struct backup_folder *f, const struct backup_list *list)
+static int
+open_view(struct backup_view *v, struct backup_folder *f, const struct backup_list *list, bool copy)
 {
     static const struct state_watcher no_watcher;
     struct store_options so = {.env = f->env, .budget_bytes = BUDGET_BYTES};
     struct state_options o = {.watcher = &no_watcher};
     *v = (struct backup_view){.env = f->env};
-    int rc = link_files(v, f, list);
+    int rc = link_files(v, f, list, copy);
     if (rc != 0) return rc;
     v->outer_keys = f->env->keys;
     rc = store_key_unlock(&v->keyring, f->env, v->dir, f->key_file);
@@ -128,14 +154,59 @@ int backup_view_open(struct backup_view *v, struct backup_folder *f, const struc
         return backup_fail(rc,
                            "cannot open the backup: give the key that its node had at the time, "
                            "with --key-file or GANNET_STORE_KEY");
-    if (rc == 0) rc = kv_rocks_open_read_only(f->env, v->dir, CACHE_BYTES, &so.kv);
+    if (rc == 0)
+        rc = (copy ? kv_rocks_open : kv_rocks_open_read_only)(f->env, v->dir, CACHE_BYTES, &so.kv);
     if (rc == 0) rc = store_open(&so, &v->store, &o.at);
     o.store = v->store;
-    if (rc == 0 && (o.at.index != list->index || o.at.term != list->term)) rc = E_CORRUPT;
+    if (rc == 0 && list->index != 0 && (o.at.index != list->index || o.at.term != list->term))
+        rc = E_CORRUPT;
     if (rc == 0) rc = state_open(&o, &v->state);
     if (rc != 0) return backup_fail(rc, "cannot open the store in the backup: %s", err_text(rc));
     list_streams(v);
     return 0;
+}
+
+int backup_view_open(struct backup_view *v, struct backup_folder *f, const struct backup_list *list)
+{
+    return open_view(v, f, list, false);
+}
+
+int backup_view_open_copy(struct backup_view *v,
+                          struct backup_folder *f,
+                          const struct backup_list *list)
+{
+    return open_view(v, f, list, true);
+}
+
+static void flushed(void *ctx, struct store_at at)
+{
+    (void)at;
+    env_uv_stop(ctx);
+}
+
+static void flush_copy(struct backup_view *v)
+{
+    if (state_flush(v->state, flushed, v->env) == 0) env_uv_run(v->env);
+}
+
+void backup_view_apply(struct backup_view *v, struct store_at at, struct slice payload)
+{
+    CHECK_EQ(at.index, state_at(v->state).index + 1);
+    if (payload.bytes == 0) {
+        state_pass(v->state, at.index, at.term);
+    } else {
+        state_apply(v->state, at.index, at.term, payload);
+    }
+    store_applied(v->store, at, payload.bytes);
+    if (store_busy(v->store) || state_flush_due(v->state)) flush_copy(v);
+}
+
+void backup_view_settle(struct backup_view *v)
+{
+    flush_copy(v);
+    free((void *)v->streams);
+    v->count = 0;
+    list_streams(v);
 }
 
 void backup_view_close(struct backup_view *v)
@@ -204,6 +275,7 @@ static int put_consumer(const struct consumer *c, struct backup_sink *sink)
 int backup_view_records(struct stream *s, struct backup_sink *sink)
 {
     int rc = put_messages(s, sink);
+    if (sink->only_messages) return rc;
     LIST_FOREACH (struct consumer, consumer, &s->consumer_list, in_stream) {
         if (rc == 0) rc = put_consumer(consumer, sink);
     }

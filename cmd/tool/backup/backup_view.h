@@ -26,6 +26,7 @@ struct backup_sink {
     struct writer *out;
     int (*flush)(void *ctx); /* Is called after each record, and may empty `out`. */
     void *ctx;
+    bool only_messages;
     uint64_t level; /* The receiver's feature level. */
     struct progress *progress;
     uint64_t messages; /* The number written so far. */
@@ -34,6 +35,14 @@ struct backup_sink {
 /* The view must be closed even if this fails. */
 NODISCARD int
 backup_view_open(struct backup_view *v, struct backup_folder *f, const struct backup_list *list);
+/* The same with a copy of the files in the temporary directory, so that entries can be applied. */
+NODISCARD int backup_view_open_copy(struct backup_view *v,
+                                    struct backup_folder *f,
+                                    const struct backup_list *list);
+/* Applies the next entry to a copy. The payload is empty for an entry without commands. */
+void backup_view_apply(struct backup_view *v, struct store_at at, struct slice payload);
+/* Flushes a copy after its last entry, and lists its streams again. */
+void backup_view_settle(struct backup_view *v);
 void backup_view_close(struct backup_view *v);
 /* Returns the stream's config as JSON. The caller frees it. */
 struct writer backup_view_config(const struct stream *s);

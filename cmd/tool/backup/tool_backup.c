@@ -13,10 +13,14 @@
 #include "cluster/recovery/manifest.h"
 #include "cmd/node/node_backup.h"
 #include "cmd/tool/backup/backup_history.h"
+#include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/backup_trial.h"
+#include "cmd/tool/backup/follow_events.h"
+#include "cmd/tool/backup/follow_log.h"
+#include "cmd/tool/backup/follow_replay.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/tool_client.h"
-#include "cmd/tool/tools.h"
+#include "store/base/duration.h"
 #include "store/base/err.h"
 
 #define WAIT_MS 120000 /* A busy node may have much to flush first. */
@@ -24,12 +28,14 @@
 #define BUSY_PAUSE_US 100000
 
 static const char usage[] =
-    "usage: gannet backup --dir DIR [--keep N] [--server URL] [login options]\n"
+    "usage: gannet backup --dir DIR [--keep N] [--follow [--every TIME]] [--server URL]\n"
+    "                     [login options]\n"
     "       gannet backup verify --dir DIR [--name NAME]\n"
     "       gannet backup list --dir DIR\n"
     "Copies all accounts of a running cluster, as of one log index. Files that DIR already has\n"
     "are not fetched again. verify checks without a server that a backup restores. list shows\n"
-    "each backup with its cluster and contents.\n";
+    "each backup with its cluster and contents, the times that can be restored, and the deletes\n"
+    "and purges of streams in them.\n";
 
 enum action { ACTION_BACK_UP, ACTION_VERIFY, ACTION_LIST };
 
@@ -38,6 +44,9 @@ struct job {
     struct tool_login login;
     const char *dir, *name, *key_file;
     uint64_t keep;
+    bool follow;
+    const char *every;
+    int64_t every_ns;
     struct backup_folder folder;
     struct backup_list list;
     struct backup_view view;
@@ -247,6 +256,7 @@ static int back_up(struct job *j)
            j->list.name, j->list.index, j->progress.total, j->fetched_bytes);
     report_done(j);
     rc = backup_history_prune(&j->folder, &j->view, &j->list, j->keep);
+    if (rc == 0) rc = log_archive_prune(&j->folder);
     return rc == 0 ? 0
                    : backup_fail(rc, "the new backup is intact, but old files were not deleted");
 }
@@ -256,8 +266,39 @@ static int verify(struct job *j)
     int rc = backup_folder_load(&j->folder, j->name, &j->list);
     if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
     if (rc == 0) rc = try_restore(j);
+    if (rc == 0) rc = follow_replay_verify(&j->folder, &j->list);
     if (rc == 0)
         printf("Backup %s is intact: log index %" PRIu64 "\n", j->list.name, j->list.index);
+    return rc;
+}
+
+static int list(struct job *j)
+{
+    struct log_archive archive;
+    int listed = backup_history_print(&j->folder);
+    int rc = log_archive_open(&archive, &j->folder);
+    if (rc == 0 && archive.count != 0) {
+        printf("\n");
+        follow_replay_print_spans(&archive, stdout);
+        rc = follow_events_print(&archive);
+    }
+    log_archive_close(&archive);
+    return listed != 0 ? listed : rc;
+}
+
+/* Each backup is made by this command, with a last option that turns --follow off. */
+static int follow(struct job *j, int argc, char **argv)
+{
+    static char program[] = "gannet", tool[] = "backup", once[] = "--once";
+    char **words = (char **)check_alloc(((size_t)argc + 4) * sizeof *words);
+    words[0] = program;
+    words[1] = tool;
+    memcpy((void *)(words + 2), (const void *)argv, (size_t)argc * sizeof *words);
+    words[argc + 2] = once;
+    const struct follow_options o = {j->dir, j->key_file, &j->login,
+                                     (uint64_t)j->every_ns / NS_PER_S, words};
+    int rc = follow_log_run(&o);
+    free((void *)words);
     return rc;
 }
 
@@ -266,11 +307,17 @@ static bool read_words(struct job *j, int argc, char **argv)
     if (argc > 0 && strcmp(argv[0], "verify") == 0) j->action = ACTION_VERIFY;
     if (argc > 0 && strcmp(argv[0], "list") == 0) j->action = ACTION_LIST;
     bool backs_up = j->action == ACTION_BACK_UP;
+    bool once = false;
     /* clang-format off */
     const struct command_line_option options[] = {
         {"--dir", "DIR", "the folder of backups", .text = &j->dir},
         {"--keep", "N", "afterwards, delete all but the newest N backups of this cluster",
          .number = backs_up ? &j->keep : NULL, .least = 1, .most = UINT64_MAX},
+        {"--follow", NULL, "keep running, and add every change to DIR, so that any time can be restored",
+         .on = backs_up ? &j->follow : NULL},
+        {"--every", "TIME", "with --follow, the time between two backups; default 24h",
+         .text = backs_up ? &j->every : NULL},
+        {"--once", NULL, "make one backup and exit, in spite of --follow", .on = backs_up ? &once : NULL},
         {"--name", "NAME", "verify this backup, not the newest",
          .text = j->action == ACTION_VERIFY ? &j->name : NULL},
         {"--key-file", "FILE", COMMAND_LINE_KEY_HELP, .text = &j->key_file},
@@ -281,6 +328,11 @@ static bool read_words(struct job *j, int argc, char **argv)
     int skipped = backs_up ? 0 : 1;
     if (!command_line_read(&line, argc - skipped, argv + skipped)) return false;
     if (j->dir == NULL) return command_line_refuse(&line, "give --dir");
+    j->every_ns = 24 * (3600 * (int64_t)NS_PER_S);
+    if (j->every != NULL && (!j->follow || !duration_parse(text_of(j->every), &j->every_ns) ||
+                             j->every_ns < (int64_t)NS_PER_S))
+        return command_line_refuse(&line, "--every needs --follow, and a time such as 6h");
+    j->follow &= !once;
     if (backs_up && !tool_options_finish(&j->login, true)) return false;
     return !backs_up || j->login.url != NULL || command_line_refuse(&line, "give --server");
 }
@@ -290,10 +342,11 @@ int tool_backup(int argc, char **argv)
     static struct job j = {.login.name = "gannet backup"};
     if (!read_words(&j, argc, argv)) return EXIT_USAGE;
     j.login.inbox_prefix = BACKUP_RIGHT_INBOX;
+    if (j.follow) return backup_exit_status(follow(&j, argc, argv));
     int rc = backup_folder_open(&j.folder, j.dir, j.key_file, j.action == ACTION_BACK_UP);
     if (rc == 0 && j.action == ACTION_BACK_UP) rc = back_up(&j);
     if (rc == 0 && j.action == ACTION_VERIFY) rc = verify(&j);
-    if (rc == 0 && j.action == ACTION_LIST) rc = backup_history_print(&j.folder);
+    if (rc == 0 && j.action == ACTION_LIST) rc = list(&j);
     backup_view_close(&j.view);
     manifest_free(&j.manifest);
     backup_folder_close(&j.folder);

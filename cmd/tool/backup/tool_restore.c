@@ -7,30 +7,39 @@
  * stream fails, the tool connects again and continues with the next. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "broker/auth/backup_right.h"
 #include "cmd/tool/backup/backup_history.h"
+#include "cmd/tool/backup/backup_tools.h"
+#include "cmd/tool/backup/backup_trial.h"
+#include "cmd/tool/backup/follow_replay.h"
+#include "cmd/tool/backup/restore_kept.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/restore_client.h"
-#include "cmd/tool/backup/restore_kept.h"
-#include "cmd/tool/tools.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
+#include "store/state/config/fields.h"
 #include "store/state/stream/account_jwt.h"
 #include "store/state/stream/backup.h"
 
 #define WAIT_MS 60000
 
 static const char usage[] =
-    "usage: gannet restore --dir DIR [--name NAME] [--account NAME]... [--resume] [--no-jwts]\n"
+    "usage: gannet restore --dir DIR [--name NAME | --until TIME] [--account NAME]...\n"
+    "                      [--stream NAME]... [--as NAME] [--replace | --resume] [--no-jwts]\n"
     "                      [--server URL] [login options]\n"
-    "Restores a backup into a running cluster whose accounts have no streams yet.\n";
+    "Restores a backup, or the state of any time, into a running cluster. Without --stream or\n"
+    "--replace, its accounts must have no streams yet.\n";
 
 struct job {
     struct tool_login login;
     const char *dir, *name, *key_file;
-    struct command_line_list accounts;
-    bool resume, no_jwts;
+    const char *until, *as;
+    struct command_line_list accounts, streams;
+    bool resume, no_jwts, replace;
+    bool damaged;    /* The archive of the log ended at damage. */
+    size_t replaced; /* Streams of the target that the restore deletes. */
     struct backup_folder folder;
     struct backup_list list;
     struct backup_view view;
@@ -44,16 +53,19 @@ struct job {
 
 struct target {
     uint64_t level, streams, messages, consumers;
+    uint64_t last_seq, all_messages, all_consumers;
     int64_t created; /* 0 if the stream is absent or unfinished. */
     bool jetstream;
     bool counted; /* `messages` and `consumers` are those of the backup that the stream has. */
     struct text error;
 };
 static const struct json_in_field target_fields[] = {
-    JSON_IN(target, level, U64),    JSON_IN(target, streams, U64),
-    JSON_IN(target, created, I64),  JSON_IN(target, jetstream, BOOL),
-    JSON_IN(target, error, RAW),    JSON_IN(target, counted, BOOL),
-    JSON_IN(target, messages, U64), JSON_IN(target, consumers, U64),
+    JSON_IN(target, level, U64),         JSON_IN(target, streams, U64),
+    JSON_IN(target, created, I64),       JSON_IN(target, jetstream, BOOL),
+    JSON_IN(target, error, RAW),         JSON_IN(target, counted, BOOL),
+    JSON_IN(target, last_seq, U64),      JSON_IN(target, all_messages, U64),
+    JSON_IN(target, all_consumers, U64), JSON_IN(target, messages, U64),
+    JSON_IN(target, consumers, U64),
 };
 static const struct json_in_table target_table = JSON_IN_TABLE(target, target_fields);
 
@@ -63,7 +75,7 @@ static const struct json_in_table target_table = JSON_IN_TABLE(target, target_fi
 static bool brings_jwt(const struct job *j, struct text account)
 {
     struct account_jwt jwt;
-    return !j->no_jwts && command_line_selects(&j->accounts, account) &&
+    return !j->no_jwts && j->streams.count == 0 && command_line_selects(&j->accounts, account) &&
            account_jwt_get(j->view.state, account, &jwt) && jwt.token.bytes != 0;
 }
 
@@ -75,12 +87,23 @@ static bool stays_deleted(const struct job *j, struct text account)
            jwt.token.bytes == 0;
 }
 
+static bool chosen(const struct job *j, const struct stream *s)
+{
+    return command_line_selects(&j->accounts, s->account) &&
+           command_line_selects(&j->streams, s->config.name) && !stays_deleted(j, s->account);
+}
+
+static struct text target_name(const struct job *j, const struct stream *s)
+{
+    return j->as != NULL ? text_of(j->as) : s->config.name;
+}
+
 static int ask_target(struct job *j, const struct stream *s, struct target *out)
 {
     struct json_out json;
     json_out_begin(&json);
     json_out_text(&json, "account", s->account);
-    json_out_text(&json, "stream", s->config.name);
+    json_out_text(&json, "stream", target_name(j, s));
     if (j->level >= LEVEL_RESTORE_DELETION) { /* Earlier versions do not know these. */
         json_out_u64(&json, "last_seq", stream_counts(s).last);
         json_out_i64(&json, "consumer_ns", restore_kept_newest_consumer(s));
@@ -113,6 +136,23 @@ static int check_kept(struct job *j, struct stream *s)
     return rc == E_EXISTS ? 0 : rc;
 }
 
+static int announce_loss(struct job *j, struct stream *s)
+{
+    struct target t;
+    int rc = ask_target(j, s, &t);
+    if (rc != 0) return rc;
+    bool same = t.created == s->created_ns && j->as == NULL;
+    struct text name = target_name(j, s);
+    printf("Stream %.*s of account %.*s will be replaced. This loses its %" PRIu64
+           " later messages and %" PRIu64 " later consumers; %" PRIu64
+           " consumers return to their earlier positions\n",
+           (int)name.bytes, name.at, (int)s->account.bytes, s->account.at,
+           t.all_messages - (same ? t.messages : 0), t.all_consumers - (same ? t.consumers : 0),
+           same ? t.consumers : 0);
+    j->replaced++;
+    return 0;
+}
+
 /* Sets *present if the target has the complete stream, or has had it. */
 static int check_target(struct job *j, const struct stream *s, bool *present)
 {
@@ -122,7 +162,7 @@ static int check_target(struct job *j, const struct stream *s, bool *present)
     const char *account = arena_string(&j->folder.arena, s->account);
     *present = t.created != 0;
     j->level = t.level;
-    if (t.level < LEVEL_BACKUP)
+    if (t.level < (j->replace || j->as != NULL ? LEVEL_RESTORE_BESIDE : LEVEL_BACKUP))
         return backup_fail(E_VERSION,
                            "some nodes of the target run an older version; upgrade them");
     if (!t.jetstream && !brings_jwt(j, s->account)) {
@@ -131,17 +171,56 @@ static int check_target(struct job *j, const struct stream *s, bool *present)
                            "choose other accounts with --account",
                            account);
     }
-    if (t.streams != 0 && !j->resume) {
+    if (j->replace) return 0;
+    if (*present && (j->as != NULL || (j->streams.count != 0 && !j->resume))) {
         return backup_fail(E_EXISTS,
-                           "account %s of the target is not empty; delete its streams, or "
-                           "pass --resume if a restore of this backup was interrupted",
-                           account);
+                           "account %s of the target has a stream %s. Choose another name with "
+                           "--as, or pass --replace",
+                           account, arena_string(&j->folder.arena, target_name(j, s)));
+    }
+    if (t.streams != 0 && !j->resume && j->streams.count == 0) {
+        return backup_fail(
+            E_EXISTS,
+            "account %s of the target is not empty; choose a --stream, pass --replace, or "
+            "pass --resume if a restore of this backup was interrupted",
+            account);
     }
     if (!*present || t.created == s->created_ns) return 0;
     return backup_fail(E_EXISTS,
                        "account %s of the target has a stream %.*s that is not from this "
                        "backup; delete it",
                        account, (int)s->config.name.bytes, s->config.name.at);
+}
+
+/* Each name must mean exactly one stream. */
+static int check_names(const struct job *j)
+{
+    for (size_t k = 0; k < j->streams.count; k++) {
+        size_t found = 0;
+        for (size_t i = 0; i < j->view.count; i++) {
+            const struct stream *s = j->view.streams[i];
+            found += chosen(j, s) && text_equal(s->config.name, text_of(j->streams.at[k]));
+        }
+        if (found == 0)
+            return backup_fail(E_NOTFOUND, "there was no stream %s then", j->streams.at[k]);
+        if (found > 1)
+            return backup_fail(E_INVAL, "several accounts have a stream %s; give --account",
+                               j->streams.at[k]);
+    }
+    return 0;
+}
+
+/* A stream is deleted before its replacement arrives, so that must be known to restore. */
+static int confirm_loss(const struct job *j)
+{
+    char answer[8] = "";
+    if (j->replaced == 0) return 0;
+    int rc = backup_trial_run(&j->view);
+    if (rc != 0 || !isatty(STDIN_FILENO)) return rc;
+    printf("Type yes to go on: ");
+    (void)fflush(stdout);
+    return fgets(answer, sizeof answer, stdin) != NULL && strcmp(answer, "yes\n") == 0 ? 0
+                                                                                       : E_CANCELED;
 }
 
 /* Leaves only the streams that are to be sent in the view. */
@@ -157,12 +236,11 @@ static int plan(struct job *j)
     }
     for (size_t i = 0; i < v->count; i++) {
         bool present = false;
-        if (!command_line_selects(&j->accounts, v->streams[i]->account)) continue;
-        if (stays_deleted(j, v->streams[i]->account)) continue;
+        if (!chosen(j, v->streams[i])) continue;
         int rc = check_target(j, v->streams[i], &present);
-        if (rc == 0 && present) rc = check_kept(j, v->streams[i]);
+        if (rc == 0 && present) rc = (j->replace ? announce_loss : check_kept)(j, v->streams[i]);
         if (rc != 0) return rc;
-        if (!present) v->streams[count++] = v->streams[i];
+        if (!present || j->replace) v->streams[count++] = v->streams[i];
     }
     v->count = count;
     return 0;
@@ -176,14 +254,24 @@ static int connect_target(struct job *j)
     return rc == 0 ? 0 : backup_fail(rc, "%s", j->client.error);
 }
 
-static int prepare(struct job *j)
+static int open_backup(struct job *j)
 {
+    if (j->until != NULL)
+        return follow_replay_open(&j->view, &j->folder, j->until, &j->list, &j->damaged);
     int rc = j->name != NULL ? backup_folder_load(&j->folder, j->name, &j->list)
                              : backup_history_choose(&j->folder, &j->list);
     if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
-    if (rc == 0) rc = backup_view_open(&j->view, &j->folder, &j->list);
+    return rc == 0 ? backup_view_open(&j->view, &j->folder, &j->list) : rc;
+}
+
+static int prepare(struct job *j)
+{
+    int rc = open_backup(j);
+    if (rc == 0) rc = check_names(j);
     if (rc == 0) rc = connect_target(j);
-    return rc == 0 ? plan(j) : rc;
+    if (rc == 0) rc = plan(j);
+    if (rc == 0) rc = confirm_loss(j);
+    return rc == 0 && j->replaced != 0 ? connect_target(j) : rc; /* The user may have taken long. */
 }
 
 /* ---- sending ---- */
@@ -229,7 +317,8 @@ static int send_jwts(struct job *j)
     size_t count = 0;
     for (size_t at = 0; account_jwt_next(j->view.state, &at, &jwt);) {
         struct pushed p = {0};
-        if (stays_deleted(j, jwt.account) && send_deletion(j, &jwt) != 0) return E_DENIED;
+        if (j->streams.count == 0 && stays_deleted(j, jwt.account) && send_deletion(j, &jwt) != 0)
+            return E_DENIED;
         if (!brings_jwt(j, jwt.account)) continue;
         int rc = tool_client_ask(&j->client, &j->folder.arena, "$SYS.REQ.CLAIMS.UPDATE", jwt.token,
                                  &pushed_table, &p);
@@ -251,36 +340,57 @@ static int flush_records(void *ctx)
     return restore_client_flush(ctx);
 }
 
-static int send_records(struct job *j, struct stream *s)
+/* Returns the config of a stream that only shows old messages. Nothing enters or leaves it. */
+static struct writer config_beside(const struct stream *s, const char *name)
+{
+    struct stream copy = *s;
+    struct stream_config *c = &copy.config;
+    c->name = text_of(name);
+    c->subject_count = c->mirror_count = c->source_count = 0;
+    c->transform_count = c->republish_count = 0;
+    c->retention = RETENTION_LIMITS;
+    c->max_age_ns = c->subject_delete_marker_ttl_ns = 0;
+    c->mirror_direct = c->allow_msg_ttl = c->allow_msg_schedules = false;
+    return backup_view_config(&copy);
+}
+
+static int send_records(struct job *j, struct stream *s, stream_seq used)
 {
     struct restore_client *r = &j->restore;
     struct backup_sink sink = {.out = &r->out,
                                .flush = flush_records,
                                .ctx = r,
                                .level = j->level,
+                               .only_messages = j->as != NULL,
                                .progress = &j->progress};
     int rc = backup_view_records(s, &sink);
     if (rc != 0) return rc;
     /* Messages with a TTL may expire while the rest is still being sent. */
-    backup_put_end(&r->out, stream_counts(s).last,
+    backup_put_end(&r->out, used > stream_counts(s).last ? used : stream_counts(s).last,
                    s->config.allow_msg_ttl ? BACKUP_UNCOUNTED : sink.messages);
     return restore_client_end(r);
 }
 
 static int send_stream(struct job *j, struct stream *s)
 {
-    const char *name = arena_string(&j->folder.arena, s->config.name);
+    const char *name = arena_string(&j->folder.arena, target_name(j, s));
+    struct target live = {0};
+    if (j->replace && ask_target(j, s, &live) != 0) return E_DENIED;
+    /* Clients and mirrors know the sequences of the replaced stream, so none is used again. */
+    stream_seq used = live.created == s->created_ns ? live.last_seq : 0;
     struct account_limits source_limits = state_account_limits(j->view.state, s->account);
-    struct writer config = backup_view_config(s);
+    struct writer config = j->as != NULL ? config_beside(s, name) : backup_view_config(s);
     struct writer limits = {0};
     if (j->level >= LEVEL_RESTORE_AS_STORED) entry_put_limits(&limits, &source_limits);
     struct restore_request request = {.stream = name,
                                       .config = writer_all(&config),
                                       .account = s->account,
+                                      .replaces = live.created,
+                                      .no_subjects = j->as != NULL,
                                       .limits = writer_all(&limits)};
     j->client.error[0] = '\0';
     int rc = restore_client_begin(&j->restore, &j->client, &request);
-    if (rc == 0) rc = send_records(j, s);
+    if (rc == 0) rc = send_records(j, s, used);
     restore_client_free(&j->restore);
     writer_free(&config);
     writer_free(&limits);
@@ -316,8 +426,8 @@ static int restore(struct job *j)
                            v->count + j->changed - restored, v->count + j->changed);
     }
     printf("Backup %s is restored: log index %" PRIu64 ", %zu streams sent, %zu already there\n",
-           j->list.name, j->list.index, v->count, j->kept);
-    return 0;
+           j->list.name, state_at(v->state).index, v->count, j->kept);
+    return j->damaged ? backup_fail(E_CORRUPT, "the changes after the damage are missing") : 0;
 }
 
 static bool read_words(struct job *j, int argc, char **argv)
@@ -327,6 +437,14 @@ static bool read_words(struct job *j, int argc, char **argv)
         {"--dir", "DIR", "the folder of backups", .text = &j->dir},
         {"--name", "NAME", "this backup, not the newest", .text = &j->name},
         {"--account", "NAME", "only this account; may be repeated", .list = &j->accounts},
+        {"--until", "TIME", "the state just before this time, such as 2027-01-02T03:04:05Z, or latest. "
+         "It needs gannet backup --follow", .text = &j->until},
+        {"--stream", "NAME", "only this stream, also into an account in use; may be repeated",
+         .list = &j->streams},
+        {"--as", "NAME", "give that stream's messages this name, without subjects and consumers",
+         .text = &j->as},
+        {"--replace", NULL, "delete a stream that the target has, after saying what is lost",
+         .on = &j->replace},
         {"--no-jwts", NULL, "do not push the account JWTs that the backup has", .on = &j->no_jwts},
         {"--resume", NULL, "continue an interrupted restore: keep the streams that it completed",
          .on = &j->resume},
@@ -337,6 +455,11 @@ static bool read_words(struct job *j, int argc, char **argv)
     const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options)};
     if (!command_line_read(&line, argc, argv) || !tool_options_finish(&j->login, true))
         return false;
+    if (j->until != NULL && j->name != NULL)
+        return command_line_refuse(&line, "--until chooses the backup; leave --name out");
+    if (j->as != NULL && (j->streams.count != 1 || !fields_name_valid(text_of(j->as))))
+        return command_line_refuse(&line, "--as needs one --stream, and a valid name of a stream");
+    if (j->replace && j->resume) return command_line_refuse(&line, "give --replace or --resume");
     return (j->dir != NULL && j->login.url != NULL) ||
            command_line_refuse(&line, "give --dir and --server");
 }

@@ -95,6 +95,7 @@ networkPolicy:
 # With tls.clients, that Secret needs ca.crt, and its certificate must also name *.FULLNAME-nodes.NAMESPACE.svc.
 backup:
   enabled: false
+  follow: false # A Deployment that also archives every change, in place of the CronJob.
   schedule: "17 2 * * *"
   keep: 7
   existingClaim: "" # Default: a new claim with the next two values.

@@ -345,6 +345,8 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
 {
     struct stream_config config;
     if (!decode(a, json, &config)) return;
+    if (state_level(a->state) >= LEVEL_RESTORE_BESIDE && text_starts(json, TEXT(RESTORE_RULES_NO_SUBJECTS)))
+        config.subject_count = 0;
     if (!text_equal(config.name, s->config.name)) {
         apply_refuse(a, JS_STREAM_MISMATCH);
     } else if (restore_rules_admit_stream(a, s->account, &config, s->apply->restore_flags) == 0 &&

@@ -43,3 +43,6 @@ int restore_rules_admit_consumer(struct apply *a, const struct consumer *c);
 int restore_rules_admit_consumers(struct apply *a,
                                   const struct stream *s,
                                   const struct stream_config *config);
+
+/* Begins the final config of a stream that is not to get its name as its subject. */
+#define RESTORE_RULES_NO_SUBJECTS "{\"subjects\":[],"

@@ -382,3 +382,24 @@ def test_slow_message_and_odd_subject_do_not_stall_a_mirror(sites):
     wires[0].bytes_per_second = 200_000
     create(spoke, "COPY", mirror=origin("LOG", "hub"))
     holds(spoke, COPY=2)
+
+
+def test_upgraded_copy_replaces_its_consumer_and_keeps_the_backlog(env, sites, release):
+    if release.level < 5:
+        pytest.skip("that version has no copies across domains")
+    (hub,), (spoke,), _ = sites()
+    spoke.kill()
+    spoke.wipe()
+    spoke.binary = release.binary
+    create(hub, "LOG", retention="interest")
+    create(spoke.start().wait_jetstream(), "ALL", sources=[origin("LOG", "hub")])
+    [old] = eventually(lambda: hub.api("CONSUMER.NAMES.LOG")["consumers"], 30, "the consumer")
+    fill(hub, "LOG", range(10))
+    holds(spoke, ALL=10)
+    spoke.stop()
+    fill(hub, "LOG", range(10, 20))
+    spoke.binary = env.binary
+    holds(spoke.start().wait_jetstream(), ALL=20)
+    holds(hub, LOG=0)
+    eventually(lambda: old not in hub.api("CONSUMER.NAMES.LOG")["consumers"], 30, "the old consumer's end")
+    assert numbers(spoke, "ALL") == list(range(20)) and consumers(hub, "LOG") == 1

@@ -6,6 +6,20 @@
 {{- if .Values.tls.clients.secretName }}{{ $command = concat $command (list "--tlsca" "/etc/gannet-tls/ca.crt") }}{{ end }}
 {{- if .Values.tls.clients.verify }}{{ $command = concat $command (list "--tlscert" "/etc/gannet-tls/tls.crt" "--tlskey" "/etc/gannet-tls/tls.key") }}{{ end }}
 {{- end }}
+{{- if .Values.backup.follow }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}
+  {{- include "gannet.metadata" . | nindent 2 }}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector:
+    matchLabels: {{- include "gannet.backupSelector" . | nindent 6 }}
+  template:
+    {{- include "gannet.toolPod" (dict "root" . "name" "backup" "command" (append $command "--follow") "restartPolicy" "Always" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 4 }}
+{{- else }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -19,6 +33,7 @@ spec:
       template:
         {{- /* A second attempt resumes the first. */}}
         {{- include "gannet.toolPod" (dict "root" . "name" "backup" "command" $command "restartPolicy" "OnFailure" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 8 }}
+{{- end }}
 {{- if not .Values.backup.existingClaim }}
 ---
 apiVersion: v1

@@ -1,0 +1,304 @@
+/* follow_log.c - see follow_log.h.
+ *
+ * The tool asks a node for the entries after its last one, and reports how far it is durable. If no
+ * node's log continues the archive, it begins a new series. A series needs a backup, and gets a new
+ * one at intervals. A child process makes those, so that the archive does not fall behind. */
+#include "cmd/tool/backup/follow_log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cmd/node/node_backup.h"
+#include "cmd/node/node_follow.h"
+#include "cmd/tool/backup/follow_events.h"
+#include "cmd/tool/progress.h"
+#include "cmd/tool/tool_client.h"
+#include "store/base/entry_header.h"
+#include "store/base/err.h"
+
+#define FILE_BYTES MIB(64)
+#define PAUSE_US 200000
+#define SYNC_MS 500
+#define ANSWER_MS 3000
+#define BACKUP_RETRY_MS 10000
+
+struct output {
+    struct env_file *file;
+    uint64_t bytes;
+    struct writer unwritten;
+};
+
+struct follower {
+    const struct follow_options *o;
+    struct backup_folder folder;
+    struct log_archive archive;
+    struct record_sealer sealer;
+    struct tool_client client;
+    struct archive_file name; /* Its cluster is 0 until there is a series. */
+    struct output entries, events;
+    struct archived last;  /* The last entry's index and term, and the latest time. */
+    struct writer partial; /* The beginning of the next entry. */
+    uint32_t named;
+    int64_t durable_ns, synced_ms;
+    bool lost; /* The tool has reported that it has no connection. */
+    pid_t child;
+    int64_t backup_due_ms;
+};
+
+static volatile sig_atomic_t stopping;
+
+static void on_signal(int number)
+{
+    stopping = number;
+}
+
+/* ---- files ---- */
+
+static int write_out(struct follower *f, struct output *out)
+{
+    const struct env_ops *ops = f->folder.env->ops;
+    if (out->unwritten.bytes == 0) return 0;
+    int rc = ops->file_write(out->file, out->bytes, out->unwritten.base, out->unwritten.bytes);
+    if (rc == 0) rc = ops->file_sync(out->file);
+    out->bytes += out->unwritten.bytes;
+    out->unwritten.bytes = 0;
+    return rc == 0 ? 0 : backup_fail(rc, "cannot write to %s: %s", f->archive.dir, err_text(rc));
+}
+
+static void put_mark(struct follower *f)
+{
+    f->last.kind = ARCHIVED_MARK;
+    log_record_file_put(&f->entries.unwritten, &f->sealer, &f->last);
+}
+
+/* The events come first, so that a crash repeats one and loses none. */
+static int sync_files(struct follower *f)
+{
+    if (f->entries.file == NULL) return 0;
+    if (f->last.time_ns > f->durable_ns) put_mark(f);
+    int rc = write_out(f, &f->events);
+    if (rc == 0) rc = write_out(f, &f->entries);
+    f->durable_ns = f->last.time_ns;
+    f->synced_ms = progress_now_ms();
+    return rc;
+}
+
+/* A file of that name has no entry, or else the archive would not end at its index. */
+static int open_output(struct follower *f, const char *suffix, struct output *out)
+{
+    struct env *env = f->folder.env;
+    char path[BACKUP_PATH_BYTES];
+    env->ops->file_close(out->file);
+    out->file = NULL;
+    out->bytes = 0;
+    log_archive_path(&f->archive, &f->name, suffix, path);
+    (void)env->ops->unlink(env, path);
+    int rc = env->ops->file_open(env, path, ENV_WRITE | ENV_CREATE, &out->file);
+    if (rc == 0) rc = env->ops->dir_sync(env, f->archive.dir);
+    return rc == 0 ? 0 : backup_fail(rc, "cannot create %s: %s", path, err_text(rc));
+}
+
+static int begin_file(struct follower *f)
+{
+    int rc = sync_files(f);
+    f->name.after = f->last.index;
+    f->named = 0;
+    if (rc == 0) rc = open_output(f, LOG_ARCHIVE_EVENTS, &f->events);
+    if (rc == 0) rc = open_output(f, LOG_ARCHIVE_ENTRIES, &f->entries);
+    if (rc == 0) put_mark(f);
+    return rc == 0 ? sync_files(f) : rc;
+}
+
+/* ---- backups ---- */
+
+static bool series_has_backup(struct follower *f)
+{
+    struct backup_names names = {0};
+    return backup_folder_names(&f->folder, &names) == 0 && names.count != 0 &&
+           strcmp(names.at[names.count - 1], f->name.series) >= 0;
+}
+
+static int watch_backups(struct follower *f)
+{
+    int status = 0;
+    if (f->child != 0 && waitpid(f->child, &status, WNOHANG) == f->child) {
+        bool made = WIFEXITED(status) && WEXITSTATUS(status) == 0;
+        f->child = 0;
+        if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_KEY) return E_KEY;
+        /* A backup that fails for one stream is kept, so an hour is soon enough for the next. */
+        int64_t retry_ms = series_has_backup(f) ? 3600 * INT64_C(1000) : BACKUP_RETRY_MS;
+        int64_t every_ms = (int64_t)f->o->every_s * 1000;
+        f->backup_due_ms = progress_now_ms() + (made || every_ms < retry_ms ? every_ms : retry_ms);
+    }
+    if (f->child != 0 || f->lost || f->name.cluster == 0 || progress_now_ms() < f->backup_due_ms)
+        return 0;
+    int error = posix_spawn(&f->child, "/proc/self/exe", NULL, NULL, f->o->backup, environ);
+    return error == 0 ? 0 : backup_fail(E_IO, "cannot start a backup: %s", strerror(error));
+}
+
+static void end_backup(struct follower *f)
+{
+    if (f->child == 0) return;
+    (void)kill(f->child, SIGTERM);
+    (void)waitpid(f->child, NULL, 0);
+    f->child = 0;
+}
+
+/* ---- entries ---- */
+
+static int begin_series(struct follower *f, const struct follow_reply *reply)
+{
+    if (f->name.cluster != 0) {
+        (void)backup_fail(0,
+                          "the cluster's log does not continue the archive after entry %" PRIu64
+                          ". The time until the next backup cannot be restored",
+                          f->last.index);
+    }
+    end_backup(f); /* It may be older than the series. */
+    int rc = sync_files(f);
+    f->folder.env->ops->file_close(f->entries.file);
+    f->entries.file = NULL;
+    (void)snprintf(f->name.series, sizeof f->name.series, "%s", backup_folder_name_now(&f->folder));
+    f->name.cluster = reply->cluster;
+    f->last =
+        (struct archived){.index = reply->index, .term = reply->term, .time_ns = reply->time_ns};
+    f->partial.bytes = 0;
+    f->backup_due_ms = 0;
+    return rc == 0 ? begin_file(f) : rc;
+}
+
+static void take_entries(struct follower *f, struct text piece)
+{
+    size_t taken = 0;
+    if (piece.bytes == 0) return;
+    writer_put(&f->partial, piece.at, piece.bytes);
+    for (struct reader r = reader_of(f->partial.base, f->partial.bytes);;) {
+        struct archived entry = {.index = f->last.index + 1, .term = reader_u64(&r)};
+        entry.kind = reader_u8(&r) != 0 ? ARCHIVED_COMMAND : ARCHIVED_PASS;
+        entry.payload = reader_text32(&r);
+        if (r.bad) break;
+        struct reader head = reader_of(entry.payload.at, entry.payload.bytes);
+        entry.time_ns = entry.kind == ARCHIVED_COMMAND ? entry_header_get(&head).time_ns : 0;
+        if (entry.kind == ARCHIVED_COMMAND)
+            follow_events_put(&f->events.unwritten, &f->sealer, &entry);
+        log_record_file_put(&f->entries.unwritten, &f->sealer, &entry);
+        f->last.index = entry.index;
+        f->last.term = entry.term;
+        if (entry.time_ns > f->last.time_ns) f->last.time_ns = entry.time_ns;
+        taken = f->partial.bytes - reader_left(&r);
+    }
+    f->partial.bytes -= taken;
+    memmove(f->partial.base, f->partial.base + taken, f->partial.bytes);
+}
+
+/* Leaves the reason for a failure in the client. Errors: E_DENIED, trying again cannot help. */
+static int ask(struct follower *f, struct follow_reply *reply)
+{
+    const struct follow_request request = {f->name.cluster,  f->last.index, f->last.term,
+                                           f->partial.bytes, f->durable_ns, f->named};
+    uint8_t body[64];
+    struct writer w = writer_over(body, sizeof body);
+    struct text answer = {0};
+    wire_put(&w, follow_request_fields, &request);
+    int rc = f->client.fd >= 0 ? 0 : tool_client_login(&f->client, f->o->login);
+    f->client.wait_ms = ANSWER_MS;
+    if (rc == 0)
+        rc = tool_client_request(&f->client, NODE_BACKUP_SUBJECT "LOG", writer_all(&w), &answer);
+    if (rc != 0 && rc != E_NOTFOUND) return rc;
+    struct reader r = reader_of(answer.at, answer.bytes);
+    bool served = reader_u8(&r) == '+';
+    wire_get(&r, follow_reply_fields, reply);
+    if (served && !r.bad) return 0;
+    (void)snprintf(
+        f->client.error, sizeof f->client.error,
+        "%s does not serve its log to this user. The user must be in the system account, "
+        "and the node must run JetStream in version 0.4.0 or later",
+        f->client.host);
+    return E_DENIED;
+}
+
+static int take_reply(struct follower *f, const struct follow_reply *reply)
+{
+    if (reply->encrypted && cipher_current(f->sealer.keys) == 0)
+        return backup_fail(E_KEY, "the node's store is encrypted; give its key with --key-file");
+    if (reply->status == FOLLOW_BEGIN) return begin_series(f, reply);
+    if (f->name.cluster == 0) return 0;
+    f->named = follow_events_put_names(&f->events.unwritten, &f->sealer, reply->names, f->named);
+    take_entries(f, reply->entries);
+    if (reply->status == FOLLOW_CURRENT && reply->time_ns > f->last.time_ns)
+        f->last.time_ns = reply->time_ns;
+    if (f->entries.bytes >= FILE_BYTES && f->last.index != f->name.after) return begin_file(f);
+    bool due = progress_now_ms() - f->synced_ms >= SYNC_MS || f->entries.unwritten.bytes > MIB(8);
+    return due ? sync_files(f) : 0;
+}
+
+static int follow(struct follower *f)
+{
+    int rc = 0;
+    for (bool served = false; rc == 0 && stopping == 0;) {
+        struct follow_reply reply = {.status = FOLLOW_WAIT};
+        int failed = ask(f, &reply);
+        if (failed == E_DENIED && !served) return backup_fail(failed, "%s", f->client.error);
+        if (failed != 0 && !f->lost) (void)backup_fail(0, "%s; trying again", f->client.error);
+        if (failed == 0 && (f->lost || !served))
+            printf("Following the log of %s\n", f->client.host);
+        if (failed != 0) tool_client_close(&f->client);
+        f->lost = failed != 0;
+        served |= failed == 0;
+        rc = failed == 0 ? take_reply(f, &reply) : sync_files(f);
+        if (rc == 0) rc = watch_backups(f);
+        if (failed != 0 || reply.status != FOLLOW_MORE) (void)usleep(PAUSE_US);
+    }
+    return rc == 0 ? sync_files(f) : rc;
+}
+
+/* Continues after the archive's last intact entry, and finds when its next backup is due. */
+static int resume(struct follower *f)
+{
+    const struct log_archive *a = &f->archive;
+    struct backup_list newest;
+    size_t i = a->count;
+    while (i != 0 && f->last.kind == 0) {
+        log_archive_last(a, --i, &f->last);
+    }
+    if (f->last.kind == 0) return 0;
+    f->name = a->files[i];
+    f->durable_ns = f->last.time_ns;
+    if (series_has_backup(f) && backup_folder_load(&f->folder, NULL, &newest) == 0 &&
+        log_archive_continuing(a, &newest) != a->count) {
+        int64_t age_ms = (env_wall_ns(f->folder.env) - newest.time_ns) / (int64_t)NS_PER_MS;
+        f->backup_due_ms = progress_now_ms() + (int64_t)f->o->every_s * 1000 - age_ms;
+    }
+    return begin_file(f);
+}
+
+int follow_log_run(const struct follow_options *o)
+{
+    struct follower f = {.o = o, .client.fd = -1};
+    int rc = backup_folder_open_log(&f.folder, o->dir, o->key_file);
+    if (rc == 0) rc = log_archive_open(&f.archive, &f.folder);
+    if (rc == 0) rc = log_archive_unlock(&f.archive, true);
+    f.sealer.keys = &f.archive.keyring.keys;
+    (void)signal(SIGINT, on_signal);
+    (void)signal(SIGTERM, on_signal);
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    if (rc == 0) rc = resume(&f);
+    if (rc == 0) rc = follow(&f);
+    end_backup(&f);
+    tool_client_close(&f.client);
+    f.folder.env->ops->file_close(f.entries.file);
+    f.folder.env->ops->file_close(f.events.file);
+    writer_free(&f.entries.unwritten);
+    writer_free(&f.events.unwritten);
+    writer_free(&f.partial);
+    cipher_sealer_close(&f.sealer.sealer);
+    log_archive_close(&f.archive);
+    backup_folder_close(&f.folder);
+    return rc;
+}

@@ -1,0 +1,134 @@
+/* log_archive.c - see log_archive.h. */
+#include "cmd/tool/backup/log_archive.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/common/store_key.h"
+#include "store/base/err.h"
+
+#define NAME_FORMAT "%s-%016" PRIx64 "-%020" PRIu64
+
+static bool parse_name(const char *name, struct archive_file *out)
+{
+    char again[80];
+    char *end = NULL;
+    if (strlen(name) <= BACKUP_NAME_CHARS + 1) return false;
+    (void)snprintf(out->series, sizeof out->series, "%.*s", BACKUP_NAME_CHARS, name);
+    out->cluster = strtoull(name + BACKUP_NAME_CHARS + 1, &end, 16);
+    out->after = *end == '-' ? strtoull(end + 1, NULL, 10) : 0;
+    (void)snprintf(again, sizeof again, NAME_FORMAT, out->series, out->cluster, out->after);
+    return strcmp(again, name) == 0;
+}
+
+int log_archive_open(struct log_archive *a, struct backup_folder *f)
+{
+    struct backup_names names = {0};
+    *a = (struct log_archive){.folder = f, .dir = arena_print(&f->arena, "%s/log", f->dir)};
+    if (access(a->dir, F_OK) != 0) return 0;
+    int rc = backup_folder_list(f, a->dir, LOG_ARCHIVE_ENTRIES, &names);
+    a->files = arena_alloc(&f->arena, (names.count + 1) * sizeof *a->files);
+    for (size_t i = 0; i < names.count; i++) {
+        a->count += parse_name(names.at[i], &a->files[a->count]);
+    }
+    return rc;
+}
+
+int log_archive_unlock(struct log_archive *a, bool write)
+{
+    struct env *env = a->folder->env;
+    const struct cipher_keys *outer = env->keys;
+    int rc = write ? store_key_create(&a->keyring, env, a->dir, a->folder->key_file)
+                   : store_key_unlock(&a->keyring, env, a->dir, a->folder->key_file);
+    env->keys = outer; /* Those are the keys of a backup's store. */
+    if (rc == 0) return 0;
+    return backup_fail(rc, "cannot open the keys in %s: %s. Give the key with --key-file", a->dir,
+                       err_text(rc));
+}
+
+void log_archive_close(struct log_archive *a)
+{
+    keyring_close(&a->keyring);
+}
+
+void log_archive_path(const struct log_archive *a,
+                      const struct archive_file *file,
+                      const char *suffix,
+                      char *out)
+{
+    (void)snprintf(out, BACKUP_PATH_BYTES, "%s/" NAME_FORMAT "%s", a->dir, file->series,
+                   file->cluster, file->after, suffix);
+}
+
+size_t log_archive_series_end(const struct log_archive *a, size_t i)
+{
+    size_t end = i;
+    while (end < a->count && strcmp(a->files[end].series, a->files[i].series) == 0) {
+        end++;
+    }
+    return end;
+}
+
+size_t log_archive_continuing(const struct log_archive *a, const struct backup_list *list)
+{
+    size_t found = a->count;
+    for (size_t i = 0; i < a->count && strcmp(a->files[i].series, list->name) <= 0; i++) {
+        if (i != 0 && strcmp(a->files[i].series, a->files[i - 1].series) != 0) found = a->count;
+        if (a->files[i].after <= list->index) found = i;
+    }
+    return list->time_ns == 0 ? a->count : found;
+}
+
+void log_archive_last(const struct log_archive *a, size_t i, struct archived *last)
+{
+    char path[BACKUP_PATH_BYTES];
+    struct record_file file;
+    struct archived record;
+    *last = (struct archived){0};
+    log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, path);
+    for (int rc = log_record_file_open(&file, path);
+         rc == 0 && log_record_file_next(&file, &record) == 0;) {
+        int64_t time_ns = record.time_ns > last->time_ns ? record.time_ns : last->time_ns;
+        *last = (struct archived){
+            .kind = record.kind, .index = record.index, .term = record.term, .time_ns = time_ns};
+    }
+    log_record_file_close(&file);
+}
+
+static int delete_file(const struct log_archive *a, size_t i)
+{
+    char path[BACKUP_PATH_BYTES];
+    struct env *env = a->folder->env;
+    log_archive_path(a, &a->files[i], LOG_ARCHIVE_EVENTS, path);
+    int rc = env->ops->unlink(env, path);
+    if (rc == 0 || rc == E_NOTFOUND) {
+        log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, path);
+        rc = env->ops->unlink(env, path);
+    }
+    return rc == 0 ? 0 : backup_fail(rc, "cannot delete %s: %s", path, err_text(rc));
+}
+
+int log_archive_prune(struct backup_folder *f)
+{
+    struct log_archive a;
+    struct backup_names names = {0};
+    int rc = log_archive_open(&a, f);
+    if (rc != 0 || a.count == 0) return rc;
+    bool *needed = arena_alloc(&f->arena, a.count);
+    rc = backup_folder_names(f, &names);
+    for (size_t i = 0; rc == 0 && i < names.count; i++) {
+        struct backup_list list;
+        rc = backup_folder_load(f, names.at[i], &list);
+        size_t first = rc == 0 ? log_archive_continuing(&a, &list) : a.count;
+        for (size_t end = log_archive_series_end(&a, first); first < end; first++) {
+            needed[first] = true;
+        }
+    }
+    for (size_t i = 0; rc == 0 && i < a.count; i++) {
+        /* The newest series may still wait for its first backup. */
+        if (log_archive_series_end(&a, i) == a.count && !needed[a.count - 1]) break;
+        if (!needed[i]) rc = delete_file(&a, i);
+    }
+    return rc;
+}

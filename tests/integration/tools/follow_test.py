@@ -1,0 +1,199 @@
+"""`gannet backup --follow`, and `gannet restore --until`."""
+
+import contextlib
+import datetime
+import os
+import random
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import backups
+import damage
+import natsraw
+import planted
+from backups import login, picture, tool, url
+from servers import eventually
+
+SECRET = "a body that no file of the backup folder may show"
+
+
+class Follower:
+    """Runs the tool on one folder, and restores from it."""
+
+    def __init__(self, env):
+        self.env, self.process, self.key = env, None, ()
+        self.folder = Path(env.folder) / "backup"
+        self.log = Path(env.folder) / "follow.log"
+
+    def start(self, nodes, *words):
+        command = [self.env.binary, "backup", "--follow", "--dir", self.folder, *self.key, *words]
+        with self.log.open("ab") as log:
+            self.process = subprocess.Popen([*command, "--server", ",".join(map(url, nodes))], stdout=log, stderr=log)
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(30) == 0, self.log.read_text()
+
+    def listing(self):
+        command = [self.env.binary, "backup", "list", "--dir", self.folder, *self.key]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    def moment(self):
+        """Returns the present time, once the archive has reached it."""
+        eventually(lambda: "Any time" in self.listing(), 60, "the first backup", every=0.2)
+        now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        eventually(lambda: max(re.findall(r" to (\S+)", self.listing()), default="") > now, 60, every=0.2)
+        return now
+
+    def restore(self, node, *words, status=0):
+        where = ("--dir", str(self.folder), "--server", url(node), *self.key)
+        return tool(self.env, "restore", *where, *words, status=status)
+
+
+@pytest.fixture
+def follower(env):
+    env.only_gannet()
+    running = Follower(env)
+    yield running
+    with contextlib.suppress(AttributeError):
+        running.process.terminate()
+        running.process.wait(30)
+
+
+def state(client, name):
+    return client.api(f"STREAM.INFO.{name}")["state"]
+
+
+def test_each_instant_comes_back_across_a_lost_node_and_a_restart(env, follower):
+    nodes = backups.start(env, "old", 3)
+    client = login(nodes[2])
+    follower.start(nodes)
+    follower.moment()
+    backups.add_orders(client)
+    instants = [(follower.moment(), picture(client))]
+    nodes[0].kill()
+    client = login(nodes[2])
+    eventually(lambda: client.api("STREAM.PURGE.ORDERS", {"filter": "orders.1"}), 30)
+    instants.append((follower.moment(), picture(client)))
+    follower.process.kill()
+    follower.process.wait()
+    client.api("STREAM.CREATE.LARGE", {"name": "LARGE"})
+    backups.fill(client, "LARGE", 12, 900_000)
+    client.api("STREAM.DELETE.ORDERS")
+    follower.start(nodes)
+    instants.append((follower.moment(), picture(client)))
+    listing = follower.listing()
+    assert listing.count("Any time") == 1 and "purge   stream ORDERS of account A, subject orders.1" in listing
+    assert "delete  stream ORDERS of account A" in listing
+    for i, (moment, expected) in enumerate(instants):
+        [new] = backups.start(env, f"new{i}")
+        follower.restore(new, "--until", moment)
+        assert picture(login(new)) == expected
+        new.stop()
+
+
+def test_a_purge_is_undone_beside_the_stream_or_in_its_place(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    follower.start([node])
+    follower.moment()
+    backups.add_orders(client)
+    before = backups.messages(client, "ORDERS")
+    client.api("STREAM.PURGE.ORDERS")
+    client.js_pub("orders.1", b"later")
+    follower.moment()
+    words = ("--until", re.search(r"(\S+Z) +purge", follower.listing())[1], "--stream", "ORDERS")
+    assert "--replace" in follower.restore(node, *words, status=1)
+    follower.restore(node, *words, "--as", "OLD")
+    assert backups.messages(client, "OLD") == before and state(client, "ORDERS")["messages"] == 1
+    assert not client.api("STREAM.INFO.OLD")["config"].get("subjects")
+    assert "loses its 1 later messages" in follower.restore(node, *words, "--replace")
+    assert backups.messages(client, "ORDERS") == before and state(client, "ORDERS")["consumer_count"] == 2
+    assert client.js_pub("orders.1", b"next")["seq"] == 22
+    for wrong in ("2001-01-01T00:00:00Z", "2099-01-01T00:00:00Z", "yesterday", "2027-01-02T03:04:05"):
+        assert "Any time from" in follower.restore(node, "--until", wrong, "--stream", "ORDERS", "--as", "X", status=1)
+
+
+@pytest.mark.parametrize("cut", [False, True])
+def test_a_damaged_archive_is_named_and_restores_up_to_the_damage(env, follower, cut):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    follower.start([node])
+    follower.moment()
+    bodies = [os.urandom(50) for _ in range(10)]
+    for body in bodies:
+        client.js_pub("S", body)
+    end = follower.moment()
+    follower.stop()
+    [path] = follower.folder.glob("log/*.entries")
+    (os.truncate if cut else damage.flip)(str(path), path.read_bytes().index(bodies[6]))
+    words = ("--stream", "S", "--as", "OLD")
+    assert path.name in follower.restore(node, "--until", end, *words, status=1 if cut else 75)
+    assert path.name in follower.restore(node, "--until", "latest", *words, status=0 if cut else 75)
+    assert state(client, "OLD")["messages"] == 6
+    assert path.name in tool(env, "backup", "verify", "--dir", str(follower.folder), status=0 if cut else 75)
+
+
+def test_the_archive_is_encrypted_and_pruned_and_begins_anew_for_a_new_cluster(env, follower):
+    key = env.file("key", "a key that is long enough for a store")
+    config = backups.ACCOUNTS + f'jetstream {{ key_file: "{key}" }}'
+    [node] = backups.start(env, "old", config=config)
+    client = login(node)
+    follower.start([node])
+    assert follower.process.wait(30) == 78
+    follower.key = ("--key-file", key)
+    follower.start([node], "--keep", "1", "--every", "1s")
+    follower.moment()
+    client.api("STREAM.CREATE.HIDDEN", {"name": "HIDDEN"})
+    client.js_pub("HIDDEN", SECRET)
+    follower.moment()
+    follower.stop()
+    [first] = follower.folder.glob("log/*.entries")
+    assert planted.found(str(follower.folder), [SECRET]) == set()
+    follower.start([node], "--keep", "1", "--every", "1s")
+    eventually(lambda: not first.exists(), 60, "the pruning")
+    follower.moment()
+    follower.stop()
+    follower.restore(node, "--until", "latest", "--stream", "HIDDEN", "--as", "OLD")
+    assert state(client, "OLD")["messages"] == 1
+    follower.start([node])
+    node.kill()
+    node.wipe()
+    login(node.start())
+    eventually(lambda: follower.listing().count("Any time") == 2, 60, "a second span", every=0.2)
+    assert "does not continue the archive" in follower.log.read_text()
+
+
+def test_random_instants_come_back_across_a_change_of_the_feature_level(env, follower):
+    [node] = backups.start(env, "old", config=backups.ACCOUNTS + "max_feature_level: 5")
+    client, draw, instants = login(node), random.Random(1), []
+    follower.start([node])
+    follower.moment()
+    for name, config in (("KEYS", {"max_msgs_per_subject": 2}), ("JOBS", {"retention": "workqueue"})):
+        client.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.*"], **config})
+        backups.add_consumer(client, name, "c")
+    actions = (
+        *[lambda name, key: client.js_pub(key, draw.randbytes(20))] * 6,
+        lambda name, key: client.api(f"STREAM.PURGE.{name}", {"filter": key}),
+        lambda name, key: client.api(f"STREAM.MSG.DELETE.{name}", {"seq": draw.randint(1, 30)}),
+        lambda name, key: [client.double_ack(m) for m in client.fetch(name, "c", 2, 0.1)[:1]],
+    )
+    for part in range(4):
+        if part == 2:
+            tool(env, "raise-level", "--server", url(node))
+        for name in draw.choices(("KEYS", "JOBS"), k=draw.randint(10, 30)):
+            with contextlib.suppress(natsraw.ApiError):
+                draw.choice(actions)(name, f"{name}.{draw.randrange(4)}")
+        instants.append((follower.moment(), picture(client)))
+    node.wait_log("Feature level 6")
+    [new] = backups.start(env, "new")
+    target = login(new)
+    for moment, expected in instants:
+        follower.restore(new, "--until", moment)
+        assert picture(target) == expected
+        for name in expected:
+            target.api(f"STREAM.DELETE.{name}")
