@@ -5,6 +5,7 @@ import json
 import os
 import resource
 import socket
+from pathlib import Path
 
 import pytest
 
@@ -180,6 +181,21 @@ def test_many_clients_of_one_account_stay_within_its_share(env, misbehave):
         used = max(used, node.metric("nats_gannet_connection_memory_bytes"))
     assert used < 2 * BUDGET
     assert (node.json("/varz")["slow_consumers"] != 0) == (misbehave is stall_subscribing)
+
+
+@pytest.mark.time_limit(300)
+@pytest.mark.parametrize("misbehave", [stall_pulling, stall_subscribing, stall_sending, flood])
+def test_a_thousand_clients_fit_into_a_container_of_512_mib(env, misbehave):
+    [node] = start(env, config=backups.ACCOUNTS + "jetstream { memory_budget: 64MB }")
+    if "libasan" in Path(f"/proc/{node.process.pid}/maps").read_text():
+        pytest.skip("a sanitizer takes memory of its own")
+    admin, other = filled(node, max_bytes=32 * MIB), backups.login(node, "b")
+    make(other)
+    clients = [stalled(node) for _ in range(1000)]
+    misbehave(admin, clients)
+    for _ in range(100):
+        other.js_pub("s.a", bytes(100_000), timeout=30)
+    assert node.figure("status", "VmHWM") * 1024 < 400 * MIB
 
 
 def test_a_payload_that_many_subscribers_share_counts_once(env):

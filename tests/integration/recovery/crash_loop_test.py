@@ -131,13 +131,14 @@ def test_safe_mode_starts_without_deliveries_copies_schedules_and_expiry(env):
     make(client, max_age=SECOND // 10)
     make(client, "MIRROR", [], mirror={"name": "BAD"})
     consumer(client, "BAD", "C", deliver_subject="sink")
+    client.js_pub("bad.job", b"x")
     client.js_pub("s.old", b"old")
     watcher = client.sub("watcher")
     local = {"deliver_subject": "watcher", "ack_policy": "none", "mem_storage": True, "idle_heartbeat": 2 * SECOND}
     client.api("CONSUMER.CREATE.S", {"stream_name": "S", "config": local})
     assert watcher.next(10).data == b"old"
     assert watcher.next(10).status == 100  # By now all the other work would have been due.
-    counts = {"BAD": 1, "SINK": 0, "S": 1, "MIRROR": 0}
+    counts = {"BAD": 2, "SINK": 0, "S": 1, "MIRROR": 0}
     assert {name: messages(client, name) for name in counts} == counts
     assert "safe_mode" in node.conditions() and "SAFE-MODE" in node.log()
     assert backups.snapshot(client, "S")[1]
