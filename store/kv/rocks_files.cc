@@ -171,10 +171,12 @@ struct WaitingFileSystem : FileSystemWrapper {
         return status;
     }
 
+    /* The interface's own version writes through NewWritableFile. RocksDB aborts at the second line
+     * of a LOG file whose first could not be written. */
     IOStatus NewLogger(const std::string &path, const IOOptions &o, std::shared_ptr<Logger> *out,
                        IODebugContext *debug) override
     {
-        return with_space([&] { return target()->NewLogger(path, o, out, debug); });
+        return FileSystem::NewLogger(path, o, out, debug);
     }
 
     IOStatus LockFile(const std::string &path, const IOOptions &o, FileLock **out,
