@@ -6,10 +6,10 @@
 #pragma once
 
 #include "broker/auth/auth.h"
-#include "broker/broker.h"
 #include "broker/client/buffers.h"
 #include "broker/client/proto_errors.h"
 #include "broker/client/shares.h"
+#include "broker/core/broker_options.h"
 #include "broker/core/ingress.h"
 #include "store/base/scheduler.h"
 #include "store/base/wheel.h"

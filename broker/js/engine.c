@@ -12,9 +12,11 @@
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/reply_rescue.h"
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/disk_room.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/peer_messages.h"
+#include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/common/suspend.h"
 #include "broker/js/consumer/ack.h"
@@ -41,6 +43,7 @@
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"
+#include "broker/js/stream/hold.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/remote_copy.h"
@@ -461,7 +464,6 @@ struct engine *engine_new(const struct engine_options *o)
     struct engine *e = check_alloc(sizeof *e);
     e->o = *o;
     e->refs = 1;
-    e->disk.free_bytes = UINT64_MAX;
     e->wheel = wheel_new(o->env);
     e->turn.cb = engine_turn;
     e->consumer_read = pull_read_done;
@@ -470,14 +472,14 @@ struct engine *engine_new(const struct engine_options *o)
     env_timer_init(o->env, &e->tick, tick_timer);
     struct list *lists[] = {&e->accounts,   &e->streams,  &e->dirty_streams, &e->dirty_consumers,
                             &e->dirty_acks, &e->reads,    &e->calls,         &e->asks,
-                            &e->snapshots,  &e->restores, &e->ordered,       &e->copying,
+                            &e->snapshots,  &e->restores, &e->ordered,
                             &e->copy_due,   &e->consumers};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
     e->locals_untold = true;
     reply_rescue_init(e);
     map_init(&e->pulls, env_random(o->env), NULL);
-    map_init(&e->waitings, env_random(o->env), NULL);
+    pull_queue_init(e);
     publish_init(e);
     clockwork_init(e);
     policy_vote_init(e);
@@ -486,6 +488,12 @@ struct engine *engine_new(const struct engine_options *o)
     unreadable_init(e);
     engine_read_init(e);
     deliver_ahead_init(e);
+    hold_init(e);
+    peer_messages_init(e);
+    copy_init(e);
+    reply_note_init(e);
+    disk_room_init(e);
+    advisory_cluster_init(e);
     return e;
 }
 
@@ -585,7 +593,6 @@ void engine_free(struct engine *e)
     peer_consumers_forget(e, 0);
     map_free(&e->peer_consumers);
     reply_rescue_free(e);
-    free(e->recall_ring);
     map_free(&e->holders);
     if (e->archive_worker != NULL) e->o.env->ops->worker_free(e->archive_worker);
     snapshot_send_free(e);
@@ -600,7 +607,7 @@ void engine_free(struct engine *e)
     publish_pool_free(e);
     deliver_ahead_free(e);
     map_free(&e->pulls);
-    map_free(&e->waitings);
+    pull_queue_close(e);
     wheel_free(e->wheel);
     engine_drop(e);
 }

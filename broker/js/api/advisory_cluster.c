@@ -8,6 +8,12 @@
 
 #define QUORUM_REPEAT_NS (10 * NS_PER_S) /* between reports of a lost quorum, as in nats-server */
 
+struct advisory_cluster {
+    struct mono quorum_lost; /* When that was last reported; 0 while there is a quorum. */
+    bool disk_full;
+    uint64_t dropped; /* API requests since the last advisory about them. */
+};
+
 struct group_event {
     const char *event, *type; /* after "STREAM." or "CONSUMER."; after "stream_" or "consumer_" */
     bool has_leader;
@@ -99,11 +105,12 @@ static void check_quorum(struct engine *e)
 {
     struct mono now = env_mono(e->o.env);
     if (!engine_clustered(e) || e->led_since_ns == 0 || majority_up(e)) {
-        e->quorum_reported.ns = 0;
+        e->reported->quorum_lost.ns = 0;
         return;
     }
-    if (e->quorum_reported.ns != 0 && now.ns - e->quorum_reported.ns < QUORUM_REPEAT_NS) return;
-    e->quorum_reported = now;
+    if (e->reported->quorum_lost.ns != 0 && now.ns - e->reported->quorum_lost.ns < QUORUM_REPEAT_NS)
+        return;
+    e->reported->quorum_lost = now;
     LIST_FOREACH (struct js_stream, js, &e->streams, node) {
         send_group_event(&quorum_lost, js, (struct text){0});
         LIST_FOREACH (struct consumer, consumer, &js->stream->consumer_list, in_stream) {
@@ -115,8 +122,8 @@ static void check_quorum(struct engine *e)
 static void check_storage(struct engine *e)
 {
     struct advisory a;
-    bool filled = e->disk_full && !e->disk_reported;
-    e->disk_reported = e->disk_full;
+    bool filled = e->disk_full && !e->reported->disk_full;
+    e->reported->disk_full = e->disk_full;
     if (!filled || !open_system(&a, e, "SERVER.OUT_OF_STORAGE", "server_out_of_space")) return;
     json_out_string(&a.j, "server", e->o.server_name);
     json_out_string(&a.j, "server_id", e->o.server_id);
@@ -127,8 +134,8 @@ static void check_storage(struct engine *e)
 void advisory_cluster_tick(struct engine *e)
 {
     struct advisory a;
-    uint64_t dropped = e->api_dropped;
-    e->api_dropped = 0;
+    uint64_t dropped = e->reported->dropped;
+    e->reported->dropped = 0;
     check_quorum(e);
     check_storage(e);
     if (dropped == 0 || !open_system(&a, e, "API.LIMIT_REACHED", "api_limit_reached")) return;
@@ -147,4 +154,14 @@ void advisory_cluster_removed(struct engine *e, const char *server_name)
     json_out_string(&a.j, "server_id", id);
     put_cluster(&a);
     advisory_close(&a);
+}
+
+void advisory_cluster_dropped(struct engine *e)
+{
+    e->reported->dropped++;
+}
+
+void advisory_cluster_init(struct engine *e)
+{
+    e->reported = arena_alloc(&e->parts, sizeof *e->reported);
 }

@@ -16,3 +16,6 @@ void advisory_cluster_consumer(struct js_consumer *jc);
 /* Runs every second: reports a lost quorum, a full disk and dropped API requests. */
 void advisory_cluster_tick(struct engine *e);
 void advisory_cluster_removed(struct engine *e, const char *server_name);
+/* Counts an API request that was dropped because too many wait. */
+void advisory_cluster_dropped(struct engine *e);
+void advisory_cluster_init(struct engine *e);

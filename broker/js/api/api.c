@@ -6,6 +6,7 @@
 
 #include "broker/account/subject.h"
 #include "broker/core/sender.h"
+#include "broker/js/api/advisory_cluster.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/peer_consumers.h"
@@ -492,7 +493,7 @@ static bool api_request(struct js_account *ja, const struct message *m)
     struct text tokens[API_TOKENS_MAX];
     if (api_find(m->subject, tokens) == NULL) return true;
     if (engine_read_full(ja)) {
-        ja->engine->api_dropped++;
+        advisory_cluster_dropped(ja->engine);
         return true;
     }
     struct api_call *c = api_new(ja, m);

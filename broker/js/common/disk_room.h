@@ -8,6 +8,15 @@
 
 #include "broker/js/common/js.h"
 
+struct disk_room {
+    uint64_t free_bytes;   /* Above the reserve, less what was taken since the measurement. */
+    uint64_t recent_bytes; /* Of large writes lately; it is halved each second. */
+    struct mono halved_at;
+    uint64_t reserved_bytes; /* For background commands in flight. */
+    uint64_t config_bytes;   /* Of the configs accepted since the disks became full. */
+};
+
+void disk_room_init(struct engine *e);
 /* Takes a measurement of this node's free bytes above the reserve. */
 void disk_room_measured(struct engine *e, uint64_t bytes);
 /* Returns true if messages of that size fit. */

@@ -108,7 +108,7 @@ struct js_stream {
     struct js_ahead ahead;
     struct wheel_entry schedule; /* as leader: the next of its message schedules */
     uint64_t firing_in;          /* The engine's epoch while those that are due are proposed. */
-    struct list_node copies;     /* in engine.copying: it has a mirror or sources */
+    struct list_node copies;     /* In copy.c's list: it has a mirror or sources */
     struct list_node copy_due;   /* In engine.copy_due: one of its origins may have more. */
     struct js_stream **readers;  /* Its mirrors and the streams that source it, as of copy_refresh. */
     size_t reader_count;
@@ -277,20 +277,10 @@ struct engine {
     struct scheduler_task deliveries; /* js_consumer.dirty: consumers with a backlog */
     struct env_worker *archive_worker; /* NULL until a backup or a restore needs it. */
     bool started, leads, expiry_dirty;
-    struct {
-        uint64_t count; /* messages, since: */
-        struct mono logged;
-    } refused; /* bystander.c */
     struct list copy_due; /* js_stream.copy_due */
-    bool copy_stale; /* Streams have changed, so each copy must look up its origin again. */
     bool disk_full;  /* nothing that adds messages is proposed */
-    bool copy_unattached; /* External sources may have found a new origin. */
-    struct list copying;
     uint64_t remote_bytes; /* Of messages from other domains that are not stored yet. */
-    bool retrying;  /* a held message is being published again */
     node_id leader;
-    size_t away;            /* peers that can't be reached */
-    struct mono away_since; /* when the newest of them went */
     struct mono back_since; /* when one came back last */
     uint64_t epoch;         /* counts leaderships: flights of another one don't count any more */
     struct mono leads_since;
@@ -311,28 +301,13 @@ struct engine {
     struct scheduler_task readers; /* struct js_account with reads whose round is over */
     struct list calls;   /* struct api_call in flight */
     struct list asks;    /* questions to peers in flight */
-    uint64_t ask_last;
     struct list no_room;    /* struct js_read whose receiver has no room */
     struct list unreadable; /* struct js_read whose message is damaged */
     struct list snapshots, restores;
-    uint32_t in_flight[256]; /* Requests by a hash of their connection (reply_note.c). */
     uint64_t stuck; /* What watchdog.c has found so far; must stay 0. */
-    struct {
-        uint64_t free_bytes;     /* Above the reserve, less what was taken since the measurement. */
-        uint64_t recent_bytes;   /* Of large writes lately; it is halved each second. */
-        struct mono halved_at;
-        uint64_t reserved_bytes; /* For background commands in flight. */
-        uint64_t config_bytes;   /* Of the configs accepted since the disks became full. */
-    } disk; /* disk_room.h */
-    struct map pulls;    /* The pull requests of this node's clients, by id. */
-    struct map waitings; /* On the leader: the waiting pull requests, by node and id. */
-    uint64_t last_pull_id, last_waiting_serial;
-    struct recall_note *recall_ring; /* NULL until a cluster with fronts delivers (recall_guess.h). */
-    uint64_t recall_count;
     struct map holders; /* The open epoch of each front that this node serves (recall.h). */
-    struct mono quorum_reported; /* When its loss was last reported; 0 while there is a quorum. */
-    bool disk_reported;
-    uint64_t api_dropped; /* requests dropped since the last advisory about them */
+    struct map pulls; /* The pull requests of this node's clients, by id. */
+    uint64_t last_pull_id;
     uint64_t refs; /* See engine_hold: proposals may come back after engine_free. */
 
     /* The state of single modules. Each defines its struct, and allocates it from `parts`, which
@@ -347,4 +322,12 @@ struct engine {
     struct reply_rescue *rescue;
     struct suspend *suspend;
     struct unreadable_waits *cold;
+    struct hold *hold;
+    struct peer_messages *peers;
+    struct copies *copies;
+    struct recall_notes *recalls; /* NULL until a cluster with fronts delivers. */
+    struct pull_waitings *waitings;
+    struct reply_notes *notes;
+    struct disk_room *disk;
+    struct advisory_cluster *reported;
 };

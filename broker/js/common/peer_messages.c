@@ -9,6 +9,12 @@
 #define ASK_BODY_BYTES MIB(1)       /* It may be a consumer's config. */
 #define AWAY_NS_MAX (60 * NS_PER_S) /* then a peer's clients don't count any more */
 
+struct peer_messages {
+    size_t down;            /* The peers that cannot be reached. */
+    struct mono down_since; /* When the last of them became unreachable. */
+    uint64_t last_ask;
+};
+
 /* ---- out ---- */
 
 struct writer engine_frames_begin(enum engine_frame kind)
@@ -170,7 +176,7 @@ void engine_frames_ask(struct engine *e,
                        struct text body)
 {
     a->engine = e;
-    a->id = ++e->ask_last;
+    a->id = ++e->peers->last_ask;
     a->missing = 0;
     a->timeout.cb = ask_timeout;
     if (e->o.cluster != NULL && body.bytes <= ASK_BODY_BYTES && subject.bytes <= UINT16_MAX) {
@@ -241,20 +247,25 @@ static size_t peers_away(const struct engine *e)
 
 bool engine_frames_away(const struct engine *e)
 {
-    if (peers_away(e) > e->away) return true; /* since the last tick */
-    return e->away != 0 && env_mono(e->o.env).ns - e->away_since.ns < AWAY_NS_MAX;
+    if (peers_away(e) > e->peers->down) return true; /* since the last tick */
+    return e->peers->down != 0 && env_mono(e->o.env).ns - e->peers->down_since.ns < AWAY_NS_MAX;
 }
 
 /* Some may stay away for good: each that goes, or comes back, counts. */
 void engine_frames_tick(struct engine *e)
 {
     size_t away = peers_away(e);
-    if (away > e->away) e->away_since = env_mono(e->o.env);
-    if (away < e->away) e->back_since = env_mono(e->o.env);
-    e->away = away;
+    if (away > e->peers->down) e->peers->down_since = env_mono(e->o.env);
+    if (away < e->peers->down) e->back_since = env_mono(e->o.env);
+    e->peers->down = away;
     for (size_t i = e->node_count; i-- > 0;) {
         const struct cluster_peer *p = cluster_peer(e->o.cluster, e->nodes[i].id);
         if (p == NULL || !p->up) e->nodes[i] = e->nodes[--e->node_count];
     }
     engine_frames_boots_tell(e);
+}
+
+void peer_messages_init(struct engine *e)
+{
+    e->peers = arena_alloc(&e->parts, sizeof *e->peers);
 }

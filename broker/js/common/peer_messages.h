@@ -117,3 +117,4 @@ void engine_frames_ask_end(struct engine_ask *a, struct text answer);
 void engine_frames_boots_tell(struct engine *e);
 /* Notes which peers went or came back, and tells this node's incarnation. Runs once a second. */
 void engine_frames_tick(struct engine *e);
+void peer_messages_init(struct engine *e);

@@ -7,6 +7,7 @@
 
 #include "broker/js/common/js.h"
 
+void reply_note_init(struct engine *e);
 /* Counts a client's request as in flight. Returns its ticket, 0 for a request that isn't counted.
  */
 uint16_t reply_note_begin(struct engine *e, const struct message *m);

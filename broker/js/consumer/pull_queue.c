@@ -16,6 +16,12 @@
 
 #define PULL_SEEN_NS (10 * NS_PER_S) /* a remote node repeats every second what isn't served */
 
+/* The pull requests that wait at the leader. */
+struct pull_waitings {
+    struct map by_key; /* By node and id. */
+    uint64_t last_serial;
+};
+
 static uint64_t waiting_key(node_id node, uint64_t id)
 {
     return (node ^ (id * UINT64_C(0x9e3779b97f4a7c15))) | 1;
@@ -23,7 +29,7 @@ static uint64_t waiting_key(node_id node, uint64_t id)
 
 static void waiting_free(struct pull_waiting *w)
 {
-    (void)map_take_u64(&w->consumer->engine->waitings, waiting_key(w->node, w->asked.id));
+    (void)map_take_u64(&w->consumer->engine->waitings->by_key, waiting_key(w->node, w->asked.id));
     list_remove(&w->node_in_consumer);
     w->consumer->leader.waiting_count--;
     w->consumer->active = env_mono(w->consumer->engine->o.env);
@@ -90,7 +96,7 @@ void pull_queue_unpin(struct js_consumer *jc)
 void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_registration *r)
 {
     struct engine *e = jc->engine;
-    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, r->id));
+    struct pull_waiting *w = map_get_u64(&e->waitings->by_key, waiting_key(node, r->id));
     if (w != NULL) {
         w->seen = env_mono(e->o.env);
         w->paused = false;
@@ -99,7 +105,7 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
     }
     w = check_alloc(sizeof *w);
     w->consumer = jc;
-    w->serial = ++e->last_waiting_serial;
+    w->serial = ++e->waitings->last_serial;
     w->node = node;
     w->asked = *r;
     w->asked.pin = (struct text){0};
@@ -112,7 +118,7 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
     list_push_back(&jc->leader.waiting, &w->node_in_consumer);
     jc->leader.waiting_count++;
     jc->leader.skip_due |= !w->asked.no_wait || w->asked.has_expires;
-    map_put_u64(&e->waitings, waiting_key(node, w->asked.id), w);
+    map_put_u64(&e->waitings->by_key, waiting_key(node, w->asked.id), w);
     engine_consumer_dirty(jc);
     if (pin_used(jc) && !waiting_pin(w, r->pin)) {
         pull_queue_finish(w, PULL_PIN_MISMATCH);
@@ -123,13 +129,13 @@ void pull_queue_add(struct js_consumer *jc, node_id node, const struct pull_regi
 
 void pull_queue_remove(struct engine *e, node_id node, uint64_t id)
 {
-    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, id));
+    struct pull_waiting *w = map_get_u64(&e->waitings->by_key, waiting_key(node, id));
     if (w != NULL) waiting_free(w);
 }
 
 void pull_queue_pause(struct engine *e, node_id node, uint64_t id, bool paused)
 {
-    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, id));
+    struct pull_waiting *w = map_get_u64(&e->waitings->by_key, waiting_key(node, id));
     if (w == NULL) return;
     w->paused = paused;
     w->seen = env_mono(e->o.env);
@@ -138,7 +144,7 @@ void pull_queue_pause(struct engine *e, node_id node, uint64_t id, bool paused)
 
 bool pull_queue_expire(struct engine *e, node_id node, uint64_t id)
 {
-    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(node, id));
+    struct pull_waiting *w = map_get_u64(&e->waitings->by_key, waiting_key(node, id));
     if (w != NULL && !w->ended) pull_queue_finish(w, PULL_EXPIRED);
     return w != NULL;
 }
@@ -306,7 +312,7 @@ void pull_queue_sent(struct pull_waiting *w, uint64_t count)
 
 void pull_queue_result(struct engine *e, const struct js_flight *f, uint64_t delivered)
 {
-    struct pull_waiting *w = map_get_u64(&e->waitings, waiting_key(f->target, f->request));
+    struct pull_waiting *w = map_get_u64(&e->waitings->by_key, waiting_key(f->target, f->request));
     if (w == NULL || w->serial != f->waiting) return;
     uint64_t missed = (uint64_t)f->fresh + f->again - delivered;
     w->in_flight -= missed;
@@ -385,4 +391,15 @@ void pull_queue_tick(struct js_consumer *jc)
     LIST_FOREACH_SAFE (struct pull_waiting, w, &jc->leader.waiting, node_in_consumer) {
         if (waiting_gone(w)) waiting_free(w);
     }
+}
+
+void pull_queue_init(struct engine *e)
+{
+    e->waitings = arena_alloc(&e->parts, sizeof *e->waitings);
+    map_init(&e->waitings->by_key, env_random(e->o.env), NULL);
+}
+
+void pull_queue_close(struct engine *e)
+{
+    map_free(&e->waitings->by_key);
 }

@@ -66,3 +66,5 @@ bool pull_queue_pinned(const struct js_consumer *jc);
 void pull_queue_unpin(struct js_consumer *jc);
 void pull_queue_clear(struct js_consumer *jc);
 void pull_queue_tick(struct js_consumer *jc);
+void pull_queue_init(struct engine *e);
+void pull_queue_close(struct engine *e);

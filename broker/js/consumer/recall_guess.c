@@ -15,14 +15,19 @@ struct recall_note {
     uint32_t consumer;
 };
 
+struct recall_notes {
+    uint64_t count;
+    struct recall_note ring[RECALL_NOTES];
+};
+
 void recall_guess_note(struct js_consumer *jc, const struct state_delivery *d)
 {
     struct engine *e = jc->engine;
     if (session_all(e->o.state)->by_id.count == 0 || !consumer_tracks(jc->consumer)) return;
     if (d->holder != 0) return;
-    if (e->recall_ring == NULL) e->recall_ring = check_alloc(RECALL_NOTES * sizeof *e->recall_ring);
+    if (e->recalls == NULL) e->recalls = arena_alloc(&e->parts, sizeof *e->recalls);
     for (size_t i = 0; i < d->count; i++) {
-        e->recall_ring[e->recall_count++ % RECALL_NOTES] =
+        e->recalls->ring[e->recalls->count++ % RECALL_NOTES] =
             (struct recall_note){.index = state_at(e->o.state).index + 1,
                                  .target = d->target,
                                  .sseq = d->items[i].sseq,
@@ -58,12 +63,13 @@ void recall_guess(struct engine *e,
                   bool (*wanted)(const void *ctx, const struct js_consumer *jc),
                   const void *ctx)
 {
-    uint64_t oldest = e->recall_count > RECALL_NOTES ? e->recall_count - RECALL_NOTES : 0;
+    if (e->recalls == NULL) return;
+    uint64_t oldest = e->recalls->count > RECALL_NOTES ? e->recalls->count - RECALL_NOTES : 0;
     const struct consumer *asked = NULL;
     bool answer = false;
-    for (uint64_t i = e->recall_count; i > oldest && epoch->former_count != 0 && !epoch->exact;
+    for (uint64_t i = e->recalls->count; i > oldest && epoch->former_count != 0 && !epoch->exact;
          i--) {
-        struct recall_note *note = &e->recall_ring[(i - 1) % RECALL_NOTES];
+        struct recall_note *note = &e->recalls->ring[(i - 1) % RECALL_NOTES];
         if (note->index <= span.after) return;
         if (note->index > span.until || !front_request_is_former(epoch, note->target)) continue;
         if (span.peers_only && note->target == e->o.self) continue;

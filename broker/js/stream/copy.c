@@ -27,6 +27,12 @@
 #define CATCH_UP_LAG 20000  /* Far more than a burst of publishes. */
 #define COPY_ACCOUNTS_MAX 8 /* that a request passes through */
 
+struct copies {
+    struct list streams; /* js_stream.copies: those with a mirror or sources. */
+    bool stale;          /* Streams have changed, so each copy must look up its origin again. */
+    bool unattached;     /* External sources may have found a new origin. */
+};
+
 /* ---- whose stream it is ---- */
 
 const struct stream_source *copy_config(const struct js_stream *js, size_t nth)
@@ -37,7 +43,7 @@ const struct stream_source *copy_config(const struct js_stream *js, size_t nth)
 
 bool copy_any(const struct engine *e)
 {
-    return e->copy_stale || !list_empty(&e->copying);
+    return e->copies->stale || !list_empty(&e->copies->streams);
 }
 
 bool copy_mirrors(const struct stream *s, struct text name)
@@ -277,9 +283,9 @@ static void attach_external(struct js_stream *js)
 void copy_turn(struct engine *e)
 {
     copy_settle(e);
-    if (e->leads && e->copy_unattached) {
-        e->copy_unattached = false;
-        LIST_FOREACH (struct js_stream, stream, &e->copying, copies) {
+    if (e->leads && e->copies->unattached) {
+        e->copies->unattached = false;
+        LIST_FOREACH (struct js_stream, stream, &e->copies->streams, copies) {
             attach_external(stream);
         }
     }
@@ -302,13 +308,13 @@ void copy_wake_one(struct js_stream *js)
 /* Stale readers may have been deleted. copy_settle wakes all streams anyway. */
 void copy_wake_readers(const struct js_stream *js)
 {
-    for (size_t i = 0; !js->engine->copy_stale && i < js->reader_count; i++)
+    for (size_t i = 0; !js->engine->copies->stale && i < js->reader_count; i++)
         copy_wake_one(js->readers[i]);
 }
 
 void copy_wake(struct engine *e)
 {
-    LIST_FOREACH (struct js_stream, stream, &e->copying, copies) {
+    LIST_FOREACH (struct js_stream, stream, &e->copies->streams, copies) {
         copy_wake_one(stream);
     }
 }
@@ -341,7 +347,7 @@ void copy_take_report(struct engine *e, struct reader *r)
 void copy_tick(struct engine *e)
 {
     copy_settle(e);
-    LIST_FOREACH (struct js_stream, js, &e->copying, copies) {
+    LIST_FOREACH (struct js_stream, js, &e->copies->streams, copies) {
         remote_copy_tick(js);
         if (e->leads && !list_empty(&js->remotes)) report_remotes(js);
         if (e->leads) js->copy_blocked = false;
@@ -381,7 +387,7 @@ static void add_reader(struct js_stream *origin, struct js_stream *reader)
  * in one entry, and each would look at all others. */
 void copy_refresh(struct engine *e)
 {
-    e->copy_stale = true;
+    e->copies->stale = true;
     engine_wake(e);
 }
 
@@ -393,15 +399,15 @@ void copy_changed(struct engine *e, const struct stream *s)
 
 static void copy_settle(struct engine *e)
 {
-    if (!e->copy_stale) return;
-    e->copy_stale = false;
-    e->copy_unattached = true;
+    if (!e->copies->stale) return;
+    e->copies->stale = false;
+    e->copies->unattached = true;
     LIST_FOREACH (struct js_stream, js, &e->streams, node) {
         copy_find(js);
         list_remove(&js->copies);
-        if (js->origins != NULL) list_push_back(&e->copying, &js->copies);
+        if (js->origins != NULL) list_push_back(&e->copies->streams, &js->copies);
     }
-    LIST_FOREACH (struct js_stream, js, &e->copying, copies) {
+    LIST_FOREACH (struct js_stream, js, &e->copies->streams, copies) {
         for (size_t i = 0; i < stream_source_count(js->stream); i++) {
             struct stream *origin = copy_origin(js, i);
             if (copy_config(js, i)->external_count != 0)
@@ -411,4 +417,10 @@ static void copy_settle(struct engine *e)
         js->copy_blocked = false;
     }
     copy_wake(e);
+}
+
+void copy_init(struct engine *e)
+{
+    e->copies = arena_alloc(&e->parts, sizeof *e->copies);
+    list_init(&e->copies->streams);
 }

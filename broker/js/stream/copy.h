@@ -3,6 +3,7 @@
 
 #include "broker/js/common/js.h"
 
+void copy_init(struct engine *e);
 /* Returns the stream's mirror, or its nth source. */
 const struct stream_source *copy_config(const struct js_stream *js, size_t nth);
 /* Returns true if any stream may have a mirror or a source. */

@@ -14,6 +14,11 @@
 #define PAUSE_BYTES MIB(1)      /* With so much in its queue, a sender is paused. */
 #define QUEUE_BYTES_MAX MIB(64) /* The publishes of one that cannot be paused are refused then. */
 
+struct hold {
+    struct map queues; /* By sender. */
+    bool releasing;    /* A held message is being routed. */
+};
+
 struct hold_queue {
     struct engine *engine;
     struct sender *from;
@@ -43,7 +48,7 @@ static uint64_t queue_key(const struct sender *from)
 
 static struct hold_queue *queue_of(struct engine *e, struct sender *from)
 {
-    struct hold_queue *q = map_get_u64(&publish_hold(e)->queues, queue_key(from));
+    struct hold_queue *q = map_get_u64(&e->hold->queues, queue_key(from));
     if (q != NULL) return q;
     q = check_alloc(sizeof *q);
     q->engine = e;
@@ -51,7 +56,7 @@ static struct hold_queue *queue_of(struct engine *e, struct sender *from)
     q->subject_changes = e->subject_changes;
     list_init(&q->again);
     list_init(&q->fresh);
-    map_put_u64(&publish_hold(e)->queues, queue_key(from), q);
+    map_put_u64(&e->hold->queues, queue_key(from), q);
     engine_hold(e);
     return q;
 }
@@ -60,8 +65,8 @@ static void queue_free(struct hold_queue *q)
 {
     struct engine *e = q->engine;
     CHECK(q->bytes == 0);
-    (void)map_take_u64(&publish_hold(e)->queues, queue_key(q->from));
-    if (publish_hold(e)->queues.count == 0) map_free(&publish_hold(e)->queues);
+    (void)map_take_u64(&e->hold->queues, queue_key(q->from));
+    if (e->hold->queues.count == 0) map_free(&e->hold->queues);
     if (q->paused) sender_resume(q->from);
     sender_release(q->from);
     free(q);
@@ -112,7 +117,7 @@ static void held_route(struct engine *e, const struct held *h)
     const struct message *m = &h->m;
     bool taken = false;
     if (!e->started || m->account == NULL || front_request_ended(m->request)) return;
-    publish_hold(e)->releasing = true;
+    e->hold->releasing = true;
     if (h->stream == NULL) {
         taken = router_publish(e->o.router, m) != 0;
     } else if (h->stream->stream != NULL) {
@@ -120,7 +125,7 @@ static void held_route(struct engine *e, const struct held *h)
     } else { /* Its subscribers have it already. */
         taken = router_publish_engine(e->o.router, m);
     }
-    publish_hold(e)->releasing = false;
+    e->hold->releasing = false;
     if (!taken) engine_nobody_say(e, m->account, m->reply, m->subject);
 }
 
@@ -153,9 +158,14 @@ static void held_read(struct held *h, struct js_account *ja)
 
 /* ---- holding ---- */
 
+void hold_init(struct engine *e)
+{
+    e->hold = arena_alloc(&e->parts, sizeof *e->hold);
+}
+
 bool hold_is_releasing(const struct engine *e)
 {
-    return publish_hold(e)->releasing;
+    return e->hold->releasing;
 }
 
 void hold_unheard(struct js_account *ja, const struct message *m)
@@ -169,8 +179,8 @@ void hold_unheard(struct js_account *ja, const struct message *m)
 bool hold_behind(struct js_stream *js, const struct message *m)
 {
     struct engine *e = js->engine;
-    if (publish_hold(e)->queues.count == 0 || publish_hold(e)->releasing) return false;
-    struct hold_queue *q = map_get_u64(&publish_hold(e)->queues, queue_key(m->from));
+    if (e->hold->queues.count == 0 || e->hold->releasing) return false;
+    struct hold_queue *q = map_get_u64(&e->hold->queues, queue_key(m->from));
     if (q == NULL || q->subject_changes == e->subject_changes) return false;
     if (q->bytes > PAUSE_BYTES && !q->paused) q->paused = sender_pause(m->from);
     if (q->bytes > QUEUE_BYTES_MAX && !q->paused) {

@@ -13,12 +13,7 @@
 
 struct held;
 
-/* Zeroed, it is empty. */
-struct hold {
-    struct map queues; /* By sender. */
-    bool releasing;    /* A held message is being routed. */
-};
-
+void hold_init(struct engine *e);
 /* Returns true while a held message is being routed. */
 bool hold_is_releasing(const struct engine *e);
 /* Holds a request that had no subscriber. `ja` is the account of the message. */

@@ -34,7 +34,6 @@
 struct publish_buffers {
     struct list pool; /* struct publish, for reuse. */
     size_t pool_count;
-    struct hold hold;
     struct list awaited;      /* struct publish without a result or a place, the oldest first. */
     uint64_t subject_changes; /* The engine's count at the last publish_find_orphans. */
     struct writer ack; /* The PubAck that is being sent. */
@@ -108,11 +107,6 @@ void publish_init(struct engine *e)
     e->publishes = arena_alloc(&e->parts, sizeof *e->publishes);
     list_init(&e->publishes->pool);
     list_init(&e->publishes->awaited);
-}
-
-struct hold *publish_hold(const struct engine *e)
-{
-    return &e->publishes->hold;
 }
 
 void publish_pool_free(struct engine *e)

@@ -10,7 +10,6 @@ bool publish_deliver(struct sub *s, const struct message *m);
 bool publish_receive(struct js_stream *js, const struct message *m);
 /* Reserves a place in their senders' order for the publishes whose stream has been deleted. */
 void publish_find_orphans(struct engine *e);
-struct hold *publish_hold(const struct engine *e);
 void publish_pool_free(struct engine *e);
 #define PUBLISH_DETAIL_BYTES 80
 /* What can be refused without the state; 0: fine. detail: room for what the error's text takes. */

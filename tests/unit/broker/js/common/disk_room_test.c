@@ -45,7 +45,7 @@ static void copies_take_turns_when_little_space_is_left(void **test)
     assert_in_range(world->commands, 1, 4);
     commit_again();
     assert_int_equal(messages("M0") + messages(name), 2);
-    assert_int_equal(world->engine->disk.reserved_bytes, 0);
+    assert_int_equal(world->engine->disk->reserved_bytes, 0);
 }
 
 static void schedule(const char *subject, const char *body)
