@@ -8,8 +8,8 @@
 
 #define WINDOW_BYTES MIB(2)     /* JetStream sends to a connection until this much is queued. */
 #define SMALL_READ_BYTES KIB(4) /* A paused connection keeps what it has read. */
-#define INPUT_PARTS 8           /* Reads are small while kept input exceeds this part of the budget. */
-#define LARGE_PARTS 4           /* Arriving large messages of an account may take this part. */
+#define INPUT_PARTS 8 /* Reads are small while kept input exceeds this part of the budget. */
+#define LARGE_PARTS 4 /* Arriving large messages of an account may take this part. */
 #define LOOK_NS NS_PER_S
 
 /* How many times the free memory an account holds. See the table in buffers.h. */
@@ -18,7 +18,7 @@ enum use { USE_TIGHT = 1, USE_CROWDED = 2, USE_OVER = 3 };
 /* The memory of one account's connections. */
 struct buffer_pool {
     const struct account *account; /* NULL for connections without a login. */
-    struct outq_meter meter; /* Its bytes include the two below. */
+    struct outq_meter meter;       /* Its bytes include the two below. */
     uint64_t input_bytes, large_bytes;
     struct list conns;
     bool enforcing;
@@ -58,6 +58,14 @@ static void set_input(struct conn *c, size_t bytes, bool large)
     b->large = large;
 }
 
+static void set_other(struct conn *c, size_t bytes)
+{
+    struct conn_buffers *b = &c->buffers;
+    outq_meter_add(&b->pool->meter, (int64_t)bytes - (int64_t)b->other_bytes);
+    if (bytes < b->other_bytes) buffers_released(c->listener);
+    b->other_bytes = bytes;
+}
+
 static void stop_waiting(struct conn *c)
 {
     if (!list_linked(&c->buffers.in_waiting)) return;
@@ -82,10 +90,12 @@ void buffers_join(struct conn *c)
     struct conn_buffers *b = &c->buffers;
     if (b->pool != NULL && b->pool->account == c->account) return;
     size_t input_bytes = b->input_bytes;
+    size_t other_bytes = b->other_bytes;
     bool large = b->large;
     size_t waits = list_linked(&b->in_waiting);
     if (b->pool != NULL) {
         set_input(c, 0, false);
+        set_other(c, 0);
         b->pool->waiting -= waits;
     }
     b->pool = pool_of(c->listener, c->account);
@@ -93,6 +103,7 @@ void buffers_join(struct conn *c)
     list_remove(&b->in_pool);
     list_push_back(&b->pool->conns, &b->in_pool);
     set_input(c, input_bytes, large);
+    set_other(c, other_bytes);
     outq_set_meter(&c->out, &b->pool->meter);
     outq_set_meter(&c->ahead.queue, &b->pool->meter);
 }
@@ -102,6 +113,7 @@ void buffers_leave(struct conn *c)
     outq_free(&c->out);
     if (c->buffers.pool == NULL) return;
     set_input(c, 0, false);
+    set_other(c, 0);
     stop_waiting(c);
     list_remove(&c->buffers.in_pool);
     buffers_released(c->listener);
@@ -115,6 +127,13 @@ void buffers_count_input(struct conn *c, bool large)
     if (c->state == CONN_CLOSED) return;
     buffers_join(c);
     set_input(c, c->rest.chunk == NULL ? 0 : c->rest.chunk->bytes, large);
+}
+
+void buffers_count_other(struct conn *c, size_t bytes)
+{
+    if (c->state == CONN_CLOSED) return;
+    buffers_join(c);
+    set_other(c, bytes);
 }
 
 /* ---- output ---- */
@@ -150,7 +169,7 @@ bool buffers_crowded(const struct conn *c)
 
 static uint64_t held_by(const struct conn *c)
 {
-    return c->out.bytes + c->ahead.queue.bytes + c->buffers.input_bytes;
+    return c->out.bytes + c->ahead.queue.bytes + c->buffers.input_bytes + c->buffers.other_bytes;
 }
 
 static void evict(struct conn *c)
@@ -192,8 +211,7 @@ static bool evict_largest(struct listener *l, struct buffer_pool *pool, bool lin
         list_push_back(&pool->conns, &c->buffers.in_pool);
         if (!may_evict(c, links)) continue;
         if (!c->blocked) conn_flush(c);
-        if (held_by(c) >= sum / count && exceeds(l, pool->meter.bytes, USE_CROWDED))
-            evict(c);
+        if (held_by(c) >= sum / count && exceeds(l, pool->meter.bytes, USE_CROWDED)) evict(c);
     }
     return true;
 }

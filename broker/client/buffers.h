@@ -37,6 +37,7 @@ struct conn_buffers {
     struct list_node in_pool;
     struct list_node in_full;    /* JetStream has found it without room, and waits. */
     struct list_node in_waiting; /* It waits for the memory for a large message. */
+    size_t other_bytes;          /* See buffers_count_other. */
     size_t input_bytes;          /* Of conn.rest. */
     bool large;                  /* conn.rest is memory for a large message that is arriving. */
 };
@@ -65,5 +66,7 @@ bool buffers_may_read_ahead(struct conn *c);
 /* Returns true if the connection may allocate that much for a message. Otherwise it pauses the
  * connection, and calls conn_continue_large when the memory is free. */
 bool buffers_admit_large(struct conn *c, size_t bytes);
+/* Counts the messages that wait for a link, or from it, outside of its queues. */
+void buffers_count_other(struct conn *c, size_t bytes);
 /* Counts conn.rest after it has changed. */
 void buffers_count_input(struct conn *c, bool large);

@@ -37,8 +37,9 @@ static void waiting_free(struct front_backlog *b, struct waiting *w)
         if (c != NULL)
             c->backlog_bytes -= w->bytes < c->backlog_bytes ? w->bytes : c->backlog_bytes;
     }
-    CHECK(b->bytes >= w->bytes);
-    b->bytes -= w->bytes;
+    CHECK(b->channels->backlog_bytes >= w->bytes);
+    b->channels->backlog_bytes -= w->bytes;
+    front_channels_count(b->channels);
     list_remove(&w->node);
     free(w);
 }
@@ -63,7 +64,8 @@ static void drop_unwanted(struct front_backlog *b)
 static void shed(struct front_backlog *b, uint64_t most)
 {
     struct front_channels *all = b->channels;
-    for (drop_unwanted(b); b->bytes > most && all->link->state == LEAF_ACTIVE; drop_unwanted(b)) {
+    for (drop_unwanted(b); b->channels->backlog_bytes > most && all->link->state == LEAF_ACTIVE;
+         drop_unwanted(b)) {
         struct front_channel *slowest = &all->own;
         LIST_FOREACH (struct front_channel, c, &all->list, node) {
             if (!c->dropped && c->backlog_bytes > slowest->backlog_bytes) slowest = c;
@@ -91,13 +93,16 @@ static void keep(struct front_backlog *b, const struct leaf_message *lm)
         all->found[i]->backlog_bytes += w->bytes;
     }
     list_push_back(&b->messages, &w->node);
-    b->bytes += w->bytes;
+    b->channels->backlog_bytes += w->bytes;
+    front_channels_count(all);
     if (!is_wanted(b, w)) {
         waiting_free(b, w);
         return;
     }
-    if (b->bytes > most / 4 * 3) sender_stall(lm->m.from, 0);
-    if (b->bytes > most) shed(b, most);
+    if (b->channels->backlog_bytes > most / 4 * 3 || buffers_crowded(all->link->conn))
+        sender_stall(lm->m.from, 0);
+    if (b->channels->backlog_bytes > most) shed(b, most);
+    buffers_enforce(all->link->conn);
 }
 
 static bool must_wait(const struct front_backlog *b, const struct message *m)
@@ -146,5 +151,5 @@ void front_backlog_free(struct front_backlog *b)
 {
     LIST_FOREACH_SAFE (struct waiting, w, &b->messages, node)
         waiting_free(b, w);
-    CHECK_EQ(b->bytes, 0);
+    CHECK_EQ(b->channels->backlog_bytes, 0);
 }

@@ -11,7 +11,6 @@
 struct front_backlog {
     struct front_channels *channels;
     struct list messages;
-    uint64_t bytes;
 };
 
 void front_backlog_init(struct front_backlog *b, struct front_channels *channels);

@@ -27,6 +27,11 @@ struct front_channel *front_channels_get(struct front_channels *all, uint64_t id
 
 /* ---- requests ---- */
 
+void front_channels_count(const struct front_channels *all)
+{
+    buffers_count_other(all->link->conn, all->held_bytes + all->backlog_bytes);
+}
+
 static void admit(struct front_channel *c, const struct leaf_message *lm)
 {
     struct leaf_message routed = *lm;
@@ -51,6 +56,7 @@ void front_channels_receive(struct front_channel *c, const struct leaf_message *
     list_push_back(&c->held, &h->node);
     c->held_bytes += bytes;
     all->held_bytes += bytes;
+    front_channels_count(all);
     if (!c->stopped && c->held_bytes > STOP_BYTES) {
         c->stopped = true;
         front_wire_send_full(all->link, c->id, true);
@@ -64,6 +70,7 @@ static void held_free(struct front_channel *c, struct held *h)
     CHECK(c->held_bytes >= h->bytes && c->all->held_bytes >= c->held_bytes);
     c->held_bytes -= h->bytes;
     c->all->held_bytes -= h->bytes;
+    front_channels_count(c->all);
     front_request_release(h->lm.m.request);
     free(h);
 }

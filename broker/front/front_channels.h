@@ -37,7 +37,7 @@ struct front_channels {
     size_t found_count, found_max;
     uint64_t round;
     size_t full_count;
-    uint64_t held_bytes;
+    uint64_t held_bytes, backlog_bytes;
     bool link_paused;
     struct scheduler_task *admitting; /* Its step is front_channels_admit_step. */
     /* Routes a request. Its `from` is set, and its `request` is borrowed. */
@@ -57,6 +57,8 @@ NODISCARD bool front_channels_full(struct front_channels *all, struct reader *r)
 /* Frees a channel that holds no request. */
 void front_channels_close(struct front_channel *c);
 
+/* Counts the held requests and the backlog for the node's memory budget. */
+void front_channels_count(const struct front_channels *all);
 /* Admits a request of the channel now, or holds a copy and a reference while that is paused. */
 void front_channels_receive(struct front_channel *c, const struct leaf_message *lm);
 void front_channels_admit_step(struct scheduler_task *task, struct list_node *item);

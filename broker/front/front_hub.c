@@ -587,7 +587,7 @@ void front_hub_describe(const struct front_hub *hub, const char *account, struct
         json_out_u64(j, "epoch", h->epoch->number);
         json_out_u64(j, "clients", h->channels.by_id.count);
         json_out_u64(j, "held_bytes", h->channels.held_bytes);
-        json_out_u64(j, "backlog_bytes", h->backlog.bytes);
+        json_out_u64(j, "backlog_bytes", h->channels.backlog_bytes);
         json_out_u64(j, "unconfirmed",
                      h->number > h->epoch->floor ? h->number - h->epoch->floor : 0);
         json_out_u64(j, "result_bytes", session == NULL ? 0 : session_results(session).bytes);

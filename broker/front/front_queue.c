@@ -148,7 +148,8 @@ static void remove_request(struct front_queue *q, struct queued *r)
 /* `part`: 1 to pause a client, and 2 to keep it paused. */
 static bool must_pause(const struct front_queue *q, const struct front_client *c, uint64_t part)
 {
-    if (q->served && c->waiting_bytes > WAITING_BYTES / part) return true;
+    /* The link of another account's session would lose its beats. */
+    if (q->served && !c->conn->dialled && c->waiting_bytes > WAITING_BYTES / part) return true;
     return q->bytes > FRONT_QUEUE_BYTES / part && c->waiting_bytes + c->open_bytes > TURN_BYTES;
 }
 

@@ -335,7 +335,7 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
         if (l->version >= FRONT_VERSION_CHANNELS) take_lineage(l, r);
         return true;
     }
-    if (text_equal(word, TEXT("LIMIT"))) {
+    if (text_equal(word, TEXT("LIMIT")) && l->version >= FRONT_VERSION_CHANNELS) {
         l->subs_max = reader_varint(r);
         if (l == s->used && !r->bad) front_clients_limit(&s->queue.clients, l->subs_max);
         return true;

@@ -1,12 +1,16 @@
 /* front_fuzz.c - all that a hub may send to a front that has requests in flight. The front's client
- * must stay connected, and nothing may leak. The first byte is the size of a read.
+ * must stay connected unless the hub has it closed, and nothing may leak. The first byte is the
+ * size of a read; if it is odd, the hub has channels.
  * Words: broker/front/front_session.c broker/client/parser.c */
 #include "broker/client/conn.h"
 #include "broker/front/front.h"
 #include "store/base/logger.h"
 #include "tests/unit/broker/fake.h"
 
-#define HELLO "\"client_id\":1,\"info_on_connect\":true,\"gannet\":{\"sessions\":1}"
+#define HELLO(version)                                                                             \
+    "\"client_id\":1,\"info_on_connect\":true,\"gannet\":{\"sessions\":" #version "}"
+#define GREETING(version)                                                                          \
+    "INFO {" HELLO(version) "}\r\nINFO {" HELLO(version) ",\"connect_info\":true}\r\n"
 
 static struct fake_env env;
 static struct fake_net net;
@@ -74,15 +78,17 @@ static void run(struct listener *listener, const struct front *f, struct text in
          SIZE_MAX);
     feed(client, requests, SIZE_MAX);
     struct fake_sock *hub = dialled;
-    feed(hub, TEXT("INFO {" HELLO "}\r\nINFO {" HELLO ",\"connect_info\":true}\r\n"), SIZE_MAX);
-    feed(hub, TEXT("EXT READY 2\r\n\1\1\r\n"), SIZE_MAX);
+    bool channels = piece != SIZE_MAX && piece % 2 == 1;
+    feed(hub, channels ? TEXT(GREETING(2)) : TEXT(GREETING(1)), SIZE_MAX);
+    feed(hub, channels ? TEXT("EXT READY 4\r\n\1\1\1\1\r\n") : TEXT("EXT READY 2\r\n\1\1\r\n"),
+         SIZE_MAX);
     feed(hub, TEXT("EXT OPENED 1\r\n\0\r\n"), SIZE_MAX);
     CHECK_EQ(front_figures(f).served, 1);
     feed(hub, input, piece);
     feed(client, requests, SIZE_MAX);
     fake_hangup(hub);
     feed(client, requests, SIZE_MAX);
-    CHECK(!client->closing);
+    CHECK(!client->closing || channels);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

@@ -198,7 +198,7 @@ static size_t deliver_out_push(struct js_consumer *jc, const struct state_delive
     for (size_t i = 0; i < d->count; i++) {
         struct store_msg m;
         int64_t bytes = 0;
-        jc->client.no_room = jc->cursor.patient && push_waits_for_room(jc);
+        jc->client.no_room = jc->cursor.patient && push_waits_for_holder(jc, d->holder);
         if (jc->client.no_room) {
             push_sent_all(jc);
             return i;

@@ -91,7 +91,9 @@ def test_a_client_that_does_not_read_pauses_only_its_own_deliveries(make_hub):
     group(node)
     stalled, neighbour = front.client(), front.client()
     jobs = stalled.sub("out.g", "g")
-    eventually(lambda: max(c["pending_bytes"] for c in front.json("/connz")["connections"]) > 1 << 20, WAIT_S, "a queue")
+    eventually(
+        lambda: max(c["pending_bytes"] for c in front.json("/connz")["connections"]) > 1 << 20, WAIT_S, "a queue"
+    )
     batch = send(neighbour, "$JS.API.DIRECT.GET.S", json.dumps({"seq": 1, "batch": 400}))
     assert len(batch.take(401, 3 * WAIT_S)) == 401
     assert max(c["pending_bytes"] for c in front.json("/connz")["connections"]) < 12 << 20
@@ -156,7 +158,9 @@ def test_a_flood_of_core_messages_closes_only_the_client_that_wants_it(make_hub)
 
 
 def test_the_hubs_limits_hit_only_the_client_that_exceeds_them(make_hub):
-    account = "{ jetstream: enabled, limits { max_subscriptions: 5, max_payload: 1000 }, users: [{user: a, password: p}] }"
+    account = (
+        "{ jetstream: enabled, limits { max_subscriptions: 5, max_payload: 1000 }, users: [{user: a, password: p}] }"
+    )
     hub = make_hub(more=f"accounts {{ A {account} }}", login="a")
     front = served(hub.front(login="a:p@"))
     greedy, large, *others = (front.client() for _ in range(5))
@@ -188,6 +192,42 @@ def test_connz_shows_the_clients_of_fronts_on_request(make_hub):
     assert not shown("subs=1")
     client.close()
     eventually(lambda: not shown("fronts=1") and session_at(hub)["clients"] == 0, WAIT_S, "the end of the channel")
+
+
+def word(name, *parts):
+    """Returns an operation of front_wire.h. Each part is a number below 128, or a text."""
+    payload = b"".join(bytes([p]) if isinstance(p, int) else len(p).to_bytes(2, "little") + p for p in parts)
+    return b"EXT %s %d\r\n%s\r\n" % (name, len(payload), payload)
+
+
+def test_a_front_that_misuses_channels_loses_only_its_link(make_hub):
+    hub = make_hub()
+    hello = {"name": "bad", "cluster": "bad", "gannet": {"standby": True, "passes_js": True, "sessions": 2}}
+    client = word(b"CLIENT", 7, b"", b"", b"", b"")
+    cases = [
+        client + client,
+        word(b"CLIENT", 0, b"", b"", b"", b""),
+        word(b"CLIENT", 7, b"", b"x" * 300, b"", b""),
+        word(b"SUB", 7, b"1", b"a", b""),
+        client + word(b"SUB", 7, b"1", b"a..b", b""),
+        word(b"FROM", 7),
+        word(b"CLOSE", 1),
+        client + word(b"FROM", 7) + word(b"CLOSE", 1, 5),
+        client + word(b"FROM", 7) + word(b"CLOSE", 1) + word(b"FROM", 7),
+        word(b"GOT", 9),
+        word(b"MARKS", 1, 1),
+    ]
+    for session, sent in enumerate(cases, start=1):
+        with socket.create_connection(("127.0.0.1", hub.cables["n1"].target), WAIT_S) as sock:
+            replies = sock.makefile("rb")
+            for request, answer in [
+                (b"CONNECT %s\r\n" % json.dumps(hello).encode(), b"connect_info"),
+                (word(b"OPEN", session, 1, 0, 0, 0) + word(b"ACTIVATE"), b"OPENED"),
+                (sent, b"is invalid"),
+            ]:
+                sock.sendall(request)
+                assert any(answer in line for line in replies), sent
+    assert hub.nodes[0].publish(subject="s.a") == 1
 
 
 # ---- recall ----
@@ -244,13 +284,18 @@ def test_unsent_puts_and_api_requests_end_with_their_client(make_hub):
     hub.cables["n1"].mend()
     assert "error" not in kept.next(WAIT_S).json()
     eventually(lambda: fronts.session_of(front)["waiting"] == 0, WAIT_S, "the event")
-    assert sorted(node.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"]) == ["$KV.S.other", "s.event"]
+    assert sorted(node.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"]) == [
+        "$KV.S.other",
+        "s.event",
+    ]
     assert node.api("STREAM.NAMES")["streams"] == ["S"]
 
 
 def test_a_put_that_waits_for_half_a_minute_fails(env):
     env.only_gannet()
-    front = env.server(name="f", start=False).configure(fronts.front_config([f"127.0.0.1:{fronts.free_port()}"])).start()
+    front = (
+        env.server(name="f", start=False).configure(fronts.front_config([f"127.0.0.1:{fronts.free_port()}"])).start()
+    )
     client = front.client()
     subjects = ["s.event", "$JS.API.CONSUMER.MSG.NEXT.S.c", "$KV.S.key", "$JS.API.DIRECT.GET.S.key"]
     event, pull, put, get = (send(client, subject) for subject in subjects)
@@ -400,6 +445,25 @@ def test_a_watcher_that_has_moved_gets_a_gap_when_its_old_front_ends(make_hub):
 
 
 # ---- releases ----
+
+
+def test_deliveries_come_again_while_the_hub_is_half_upgraded(make_hub, env):
+    hub = make_hub(3, binary=env.released("0.3.0"))
+    group(hub.nodes[0])
+    for node in hub.nodes[1:]:
+        node.restart(env.binary)
+        node.wait_jetstream()
+    front = hub.front()
+    client, jobs = member(front)
+    for seq in (1, 2, 3):
+        eventually(lambda: len(fronts.session_of(front)["links"]) == 3, WAIT_S, "all links")
+        cable = hub.cables[fronts.wait_served(front)]
+        cable.to_front.clear()
+        assert client.js_pub("s.a", timeout=WAIT_S)["seq"] == seq
+        job = jobs.next(WAIT_S)
+        assert sequences([job]) == [seq]
+        client.double_ack(job, WAIT_S)
+        cable.mend()
 
 
 @pytest.mark.parametrize("old", ["front", "hub"])
