@@ -454,6 +454,8 @@ static int run(struct program *p)
     broker_make_id(p->env, &o->broker);
     say_start(p);
     /* In a cluster a client had better go to another node, so there it is refused. */
+    if (!o->clustered && o->broker.leaf.host != NULL)
+        net_uv_listen_early(p->net, o->broker.leaf.host, o->broker.leaf.port);
     if (!o->clustered) net_uv_listen_early(p->net, o->broker.host, o->broker.port);
     int rc = open_node(p);
     if (rc != 0) {

@@ -49,7 +49,10 @@ struct net_uv {
     struct list dials; /* under way */
     bool freed;
     int spare_fd; /* given up to accept and close a connection when descriptors are out */
-    int early_fd, early_port; /* net_uv_listen_early; fd -1: none */
+    struct early_port {
+        int fd, port;
+    } early[2]; /* net_uv_listen_early */
+    size_t early_count;
 };
 
 struct sock_uv {
@@ -402,8 +405,20 @@ void net_uv_listen_early(struct net *net, const char *host, int port)
     if (port <= 0 || port > UINT16_MAX) return;
     int fd = listen_fd(host, port);
     if (fd < 0) return; /* whoever listens in earnest hears why */
-    n->early_fd = fd;
-    n->early_port = port;
+    CHECK(n->early_count < ARRAY_COUNT(n->early));
+    n->early[n->early_count++] = (struct early_port){fd, port};
+}
+
+/* Returns the socket that already listens on the port, or -1. */
+static int take_early(struct net_uv *n, int port)
+{
+    for (size_t i = 0; i < n->early_count; i++) {
+        int fd = n->early[i].fd;
+        if (n->early[i].port != port) continue;
+        n->early[i] = n->early[--n->early_count];
+        return fd;
+    }
+    return -1;
 }
 
 static int net_uv_listen(struct net *net,
@@ -415,9 +430,8 @@ static int net_uv_listen(struct net *net,
 {
     struct net_uv *n = (struct net_uv *)(void *)net;
     if (*port < 0 || *port > UINT16_MAX) return E_INVAL;
-    bool early = n->early_fd >= 0 && *port == n->early_port;
-    int fd = early ? n->early_fd : listen_fd(host, *port);
-    if (early) n->early_fd = -1;
+    int fd = take_early(n, *port);
+    if (fd < 0) fd = listen_fd(host, *port);
     if (fd < 0) return fd;
     struct sock_listener *l = check_alloc(sizeof *l);
     *l = (struct sock_listener){.net = n, .fd = fd, .accepted = accepted, .ctx = ctx};
@@ -652,7 +666,6 @@ struct net *net_uv_new(struct env *env)
     n->loop = env_uv_loop(env);
     n->refs = 1;
     list_init(&n->dials);
-    n->early_fd = -1;
     n->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     signal(SIGPIPE, SIG_IGN);
     return &n->net;
@@ -664,8 +677,8 @@ void net_uv_free(struct net *net)
     struct net_uv *n = (struct net_uv *)(void *)net;
     if (n == NULL) return;
     n->freed = true;
-    if (n->early_fd >= 0) close(n->early_fd);
-    n->early_fd = -1;
+    while (n->early_count != 0)
+        close(n->early[--n->early_count].fd);
     LIST_FOREACH (struct dial, d, &n->dials, node) {
         attempt_drop(d);
         uv_cancel((uv_req_t *)&d->resolve);
