@@ -99,11 +99,12 @@ static const char *path_of(const struct exam *e, const char *name, char out[PATH
 }
 
 /* A running node holds RocksDB's lock. */
-static bool in_use(const struct exam *e)
+bool doctor_store_in_use(const char *dir)
 {
     char path[PATH_BYTES];
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    int fd = open(path_of(e, "data/LOCK", path), O_RDONLY | O_CLOEXEC);
+    (void)snprintf(path, sizeof path, "%s/data/LOCK", dir);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return false;
     bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     (void)close(fd);
@@ -249,7 +250,8 @@ static const char *examine(struct exam *e)
     int rc = e->env->ops->dir_list(e->env, path_of(e, "log", dir), quarantine_note_any, &any);
     if (rc == E_DENIED) return err_text(rc);
     if (!any) return "it holds no jetstream/log, so it is not a store of Gannet";
-    if (in_use(e)) return "a running node uses it; give that node's URL instead";
+    if (doctor_store_in_use(e->directory.dir))
+        return "a running node uses it; give that node's URL instead";
     rc = store_key_unlock(&e->keyring, e->env, e->directory.dir, e->key_file);
     if (rc != 0) return err_text(rc);
     examine_log(e);

@@ -14,6 +14,7 @@
 #include "cmd/node/node_backup.h"
 #include "cmd/tool/backup/backup_history.h"
 #include "cmd/tool/backup/backup_tools.h"
+#include "cmd/tool/backup/backup_stopped.h"
 #include "cmd/tool/backup/backup_trial.h"
 #include "cmd/tool/backup/follow_events.h"
 #include "cmd/tool/backup/follow_log.h"
@@ -30,6 +31,7 @@
 static const char usage[] =
     "usage: gannet backup --dir DIR [--keep N] [--follow [--every TIME]] [--server URL]\n"
     "                     [login options]\n"
+    "       gannet backup --dir DIR [--keep N] --store DIR [--before INDEX]\n"
     "       gannet backup verify --dir DIR [--name NAME]\n"
     "       gannet backup list --dir DIR\n"
     "Copies all accounts of a running cluster, as of one log index. Files that DIR already has\n"
@@ -43,7 +45,8 @@ struct job {
     enum action action;
     struct tool_login login;
     const char *dir, *name, *key_file;
-    uint64_t keep;
+    const char *store; /* The store of a stopped node, in place of a server. */
+    uint64_t keep, before;
     bool follow;
     const char *every;
     int64_t every_ns;
@@ -235,12 +238,28 @@ static void report_done(struct job *j)
     tool_client_close(&j->client);
 }
 
-static int back_up(struct job *j)
+static int take_from_server(struct job *j)
 {
     int rc = open_checkpoint(j);
     if (rc == 0) rc = check_encrypted(j);
     if (rc == 0) rc = fetch_all(j);
     tool_client_close(&j->client); /* The node then deletes its checkpoint. */
+    return rc;
+}
+
+static int take_from_store(struct job *j)
+{
+    int rc = backup_stopped_take(&j->folder, j->store, j->before, &j->list);
+    const struct backup_file *files = j->list.files.at;
+    for (size_t i = 0; rc == 0 && i < j->list.files.count; i++) {
+        j->progress.total += files[i].bytes;
+    }
+    return rc;
+}
+
+static int back_up(struct job *j)
+{
+    int rc = j->store != NULL ? take_from_store(j) : take_from_server(j);
     if (rc != 0) return rc;
     rc = try_restore(j);
     if (rc == E_CORRUPT) return backup_fail(rc, "no backup was made; try another node");
@@ -254,7 +273,7 @@ static int back_up(struct job *j)
     }
     printf("Backup %s is complete: log index %" PRIu64 ", %" PRIu64 " bytes, %" PRIu64 " fetched\n",
            j->list.name, j->list.index, j->progress.total, j->fetched_bytes);
-    report_done(j);
+    if (j->store == NULL) report_done(j);
     rc = backup_history_prune(&j->folder, &j->view, &j->list, j->keep);
     if (rc == 0) rc = log_archive_prune(&j->folder);
     return rc == 0 ? 0
@@ -318,6 +337,10 @@ static bool read_words(struct job *j, int argc, char **argv)
         {"--every", "TIME", "with --follow, the time between two backups; default 24h",
          .text = backs_up ? &j->every : NULL},
         {"--once", NULL, "make one backup and exit, in spite of --follow", .on = backs_up ? &once : NULL},
+        {"--store", "DIR", "back up a stopped node's store, not a server",
+         .text = backs_up ? &j->store : NULL},
+        {"--before", "INDEX", "with --store, leave out this log entry and all later ones",
+         .number = backs_up ? &j->before : NULL, .least = 1, .most = UINT64_MAX},
         {"--name", "NAME", "verify this backup, not the newest",
          .text = j->action == ACTION_VERIFY ? &j->name : NULL},
         {"--key-file", "FILE", COMMAND_LINE_KEY_HELP, .text = &j->key_file},
@@ -333,6 +356,8 @@ static bool read_words(struct job *j, int argc, char **argv)
                              j->every_ns < (int64_t)NS_PER_S))
         return command_line_refuse(&line, "--every needs --follow, and a time such as 6h");
     j->follow &= !once;
+    if (j->store != NULL) return !j->follow || command_line_refuse(&line, "--follow needs a server");
+    if (j->before != 0) return command_line_refuse(&line, "--before needs --store");
     if (backs_up && !tool_options_finish(&j->login, true)) return false;
     return !backs_up || j->login.url != NULL || command_line_refuse(&line, "give --server");
 }

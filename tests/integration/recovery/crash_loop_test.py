@@ -4,6 +4,7 @@
 
 import contextlib
 import os
+import re
 import threading
 
 import pytest
@@ -151,3 +152,28 @@ def test_safe_mode_starts_without_deliveries_copies_schedules_and_expiry(env):
         eventually(lambda name=name, count=count: messages(client, name) != count, 15, name)
     with pytest.raises(natsraw.ApiError):
         messages(client, "GONE")
+
+
+def test_the_manual_recovers_all_before_an_entry_that_crashes_apply(env, monkeypatch):
+    [node] = crashing(env, monkeypatch, "applying")
+    client = backups.login(node)
+    backups.add_orders(client)
+    node.stop()  # A part is in the flushed state, and the rest only in the log.
+    client = backups.login(node.start())
+    make(client)
+    client.js_pub("s.kept", b"kept")
+    before = backups.picture(client)
+    client.pub("s.last", b"fatal")
+    assert node.process.wait(30) == 70
+    assert node.start(wait=False).process.wait(30) == 70
+    [index] = set(re.findall(r"crashed while applying log entry (\d+)", node.log()))
+    assert f"entry {index}" in " ".join(backups.tool(env, "doctor", "--store", node.store, status=2).split())
+
+    folder = os.path.join(env.folder, "backups")
+    assert f"log index {int(index) - 1}," in backups.tool(
+        env, "backup", "--store", node.store, "--before", index, "--dir", folder
+    )
+    [target] = backups.start(env, "target")
+    backups.login(target)
+    backups.tool(env, "restore", "--dir", folder, "--server", backups.url(target))
+    assert backups.picture(backups.login(target)) == before
