@@ -207,3 +207,58 @@ def test_a_request_that_crosses_a_link_and_an_import_is_mapped_once(env):
     reach(asker, hub.login("guest"))
     asker.pub("ask.price", b"", "answer")
     assert service.next(WAIT_S).subject == "ask.v2.price"
+
+
+def sites(env, layout):
+    """Returns clients of OWNER and GUEST at sites of their own, each on the last node of its site."""
+    ports = [servers.free_port() for _ in range(3)]
+
+    def config(domain, imports, more=""):
+        store = f"jetstream {{ store_dir: STORE, domain: {domain} }}\n{more}\n"
+        return store + accounts(JETSTREAM if imports else "|", "jetstream: enabled")
+
+    if layout == "two leaves":
+        start(env, "middle", listens(ports[0]) + accounts(JETSTREAM))
+        data = [start(env, "data", remote(ports[0], "OWNER") + config("hub", False))]
+        work = [start(env, "work", remote(ports[0], "GUEST") + config("edge", False))]
+    elif layout == "stream at the leaf":
+        work = [start(env, "work", listens(ports[0]) + config("edge", True))]
+        data = [start(env, "data", remote(ports[0], "OWNER") + config("hub", False))]
+    else:
+        linked, nodes = "GUEST" if "hub imports" in layout else "OWNER", 1 if "long acks" in layout else 3
+        more = "feature_flags { js_ack_fc_v2: true }" if "long acks" in layout else ""
+        hubs = [listens(port, "no_advertise: true") + config("hub", linked == "GUEST", more) for port in ports]
+        edge = remote(ports[0], linked) + config("edge", linked == "OWNER")
+        if nodes == 1:
+            data, work = [start(env, "data", hubs[0])], [start(env, "work", edge)]
+        else:
+            data, work = leaves.cluster(env, "data", hubs), leaves.cluster(env, "work", [edge] * nodes)
+    clients = data[-1].login("owner"), work[-1].login("guest")
+    for client in clients:
+        servers.eventually(lambda client=client: client.api("STREAM.NAMES", timeout=2), WAIT_S, "JetStream")
+    return clients
+
+
+@pytest.mark.parametrize(
+    "layout",
+    ["two leaves", "stream at the leaf"]
+    + [f"{kind}, {side} imports" for kind in ("clusters", "long acks") for side in ("hub", "leaf")],
+)
+def test_a_work_queue_is_worked_off_and_sourced_through_an_import(env, layout):
+    owner, guest = sites(env, layout)
+    for name in ("JOBS", "OUTBOX"):
+        js.stream(owner, name, retention="workqueue")
+    js.publish(owner, "JOBS.new", 50)
+    js.publish(owner, "OUTBOX.new", 50)
+    js.stream(guest, "S", sources=[{"name": "OUTBOX", "external": {"api": "owner.API", "deliver": "out.s"}}])
+    jobs = guest.sub("out.jobs")
+    js.consumer(owner, "JOBS", "work", deliver_subject="out.jobs")
+    taken = jobs.take(50, WAIT_S)
+    assert [int(msg.reply.split(".")[-4]) for msg in taken] == list(range(1, 51))
+    for msg in taken:
+        guest.ack(msg)
+
+    def left():
+        return js.messages(owner, "JOBS"), js.messages(owner, "OUTBOX"), js.messages(guest)
+
+    servers.eventually(lambda: left() == (0, 0, 50), WAIT_S, "empty queues")
