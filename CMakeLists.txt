@@ -50,7 +50,7 @@ function(gannet_room name folder)
   target_link_libraries(${name} PUBLIC ${ROOM_LINK})
 endfunction()
 
-gannet_room(room_base store/base LINK lib::uv lib::jansson lib::xxhash OpenSSL::Crypto Threads::Threads m)
+gannet_room(room_base store/base LINK lib::uv lib::jansson lib::http_parser lib::xxhash OpenSSL::Crypto Threads::Threads m)
 gannet_room(room_store store EXCEPT "base/|state/" LINK room_base lib::rocksdb)
 set(cxx_sources store/kv/rocks_cipher.cc store/kv/rocks_files.cc)
 target_sources(room_store PRIVATE ${cxx_sources})

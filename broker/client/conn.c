@@ -18,6 +18,7 @@
 #include "cluster/net/sock_proxy.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
+#include "store/base/codec/url.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
@@ -592,9 +593,7 @@ void conn_accept_ws(struct listener *l, struct sock *s, struct conn_cookies *coo
 
 const char *conn_address_host(const char *address, char *out, size_t bytes)
 {
-    const char *colon = strrchr(address, ':');
-    struct text host = {address, colon == NULL ? strlen(address) : (size_t)(colon - address)};
-    host = text_trim(host, "[]");
+    struct text host = url_split(text_of(address)).host;
     (void)snprintf(out, bytes, "%.*s", (int)host.bytes, host.at);
     return out;
 }

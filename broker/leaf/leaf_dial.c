@@ -11,6 +11,7 @@
 #include "broker/leaf/leaf_impl.h"
 #include "broker/leaf/leaf_pulse.h"
 #include "cluster/net/sock_tls.h"
+#include "store/base/codec/url.h"
 #include "store/base/logger.h"
 
 #define DISCOVERED_MAX 64              /* Addresses that a hub may add to a remote. */
@@ -287,13 +288,10 @@ static void dial_all(struct leaf_remote *r)
 
 static bool address_parse(struct text text, struct leaf_address *out)
 {
-    const char *colon = memrchr(text.at, ':', text.bytes);
+    const struct url u = url_split(text);
+    struct text host = u.host;
     uint64_t port;
-    if (colon == NULL) return false;
-    struct text host = {.at = text.at, .bytes = (size_t)(colon - text.at)};
-    struct text digits = {.at = colon + 1, .bytes = text.bytes - host.bytes - 1};
-    host = text_trim(host, "[]");
-    if (!text_to_u64(digits, &port) || port == 0 || port > UINT16_MAX) return false;
+    if (!text_to_u64(u.port, &port) || port == 0 || port > UINT16_MAX) return false;
     if (host.bytes >= sizeof out->host || !subject_valid_word(host)) return false;
     (void)snprintf(out->host, sizeof out->host, "%.*s", (int)host.bytes, host.at);
     out->port = (int)port;

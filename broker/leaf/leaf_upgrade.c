@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/leaf/http_answer.h"
 #include "broker/leaf/leaf_impl.h"
 #include "cluster/net/sock_ws.h"
 #include "store/base/base64.h"
+#include "store/base/codec/http_answer.h"
 #include "store/base/err.h"
 
 #define HEAD_BYTES_MAX KIB(16)

@@ -12,6 +12,7 @@
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
 #include "store/base/array.h"
+#include "store/base/codec/url.h"
 #include "store/base/subject_match.h"
 
 #define LINK_SUBS_LISTED_MAX 10000 /* Of one leaf link, whose list is written in one piece. */
@@ -242,15 +243,9 @@ static enum connz_phase step_closed(struct connz *z, struct json_out *j)
 /* Splits "host:port" or "[v6]:port" into the members "ip" and "port". */
 static void write_address(const char *address, struct json_out *j)
 {
-    const char *colon = strrchr(address, ':');
-    struct text host = text_of(address);
-    if (colon != NULL) host.bytes = (size_t)(colon - address);
-    if (host.bytes > 2 && host.at[0] == '[') {
-        host.at++;
-        host.bytes -= 2;
-    }
-    json_out_text(j, "ip", host);
-    json_out_i64(j, "port", colon == NULL ? 0 : strtol(colon + 1, NULL, 10));
+    const struct url u = url_split(text_of(address));
+    json_out_text(j, "ip", u.host);
+    json_out_i64(j, "port", u.port.at == NULL ? 0 : strtol(u.port.at, NULL, 10));
 }
 
 static void write_times(const struct connz *z, const struct connz_row *r, struct json_out *j)

@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/leaf/http_answer.h"
+#include "store/base/codec/http_answer.h"
 #include "store/base/units.h"
 
 #define HTTP_WAIT_S 10 /* The probe of the chart waits as long. */

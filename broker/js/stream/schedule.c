@@ -110,7 +110,7 @@ schedule_new(struct js_stream *js, const struct message *m, struct publish_heade
     if (!c->allow_msg_schedules) return JS_MESSAGE_SCHEDULES_DISABLED;
     int code = schedule_due(js->engine, h);
     if (code != 0) return code;
-    if (p->ttl.bytes != 0 && !publish_headers_ttl(p->ttl, &ttl_ns))
+    if (p->ttl.bytes != 0 && !header_ttl_parse(p->ttl, &ttl_ns))
         return JS_MESSAGE_SCHEDULES_TTL_INVALID;
     if (p->rollup.bytes != 0 && !text_equal(p->rollup, ROLLUP_SUBJECT))
         return JS_MESSAGE_SCHEDULES_ROLLUP_INVALID;

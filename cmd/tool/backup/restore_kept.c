@@ -22,7 +22,7 @@ int64_t restore_kept_newest_consumer(const struct stream *s)
 
 static bool expired(const struct stream *s, const struct store_msg *m, int64_t now_ns)
 {
-    int64_t ttl_ns = s->config.allow_msg_ttl ? header_ttl(m->header) : 0;
+    int64_t ttl_ns = s->config.allow_msg_ttl ? header_read_ttl(m->header) : 0;
     int64_t age_ns = now_ns + CLOCK_SLACK_NS - m->time_ns;
     if (ttl_ns < 0) return false;
     return (ttl_ns > 0 && age_ns >= ttl_ns) ||

@@ -5,7 +5,6 @@
 
 #include <stdint.h>
 
-#include "store/base/codec/old_ttl.h"
 #include "store/base/writer.h"
 
 #define HEADER_EMPTY_BYTES 12 /* NATS/1.0 and two line ends */
@@ -30,7 +29,6 @@ struct text header_line(struct text header, const char *name);
 NODISCARD bool header_ttl_parse(struct text value, int64_t *ns);
 /* Nats-TTL in ns: -1 never, 0 none or not understood. */
 int64_t header_read_ttl(struct text header);
-#define header_ttl old_ttl_read
 
 /* Starts a block with the lines of another one, which may be empty. The caller adds lines and then
  * the blank one. */

@@ -19,6 +19,7 @@
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"
+#include "store/state/stream/apply_clock.h"
 #include "store/state/stream/apply_consumer.h"
 #include "store/state/stream/apply_publish.h"
 #include "store/state/stream/apply_remove.h"
@@ -119,7 +120,7 @@ static int restore_message(struct apply *a, struct stream *s, struct reader r)
         return apply_fail(a, JS_STREAM_RESTORE, "message %" PRIu64 " is malformed", m.seq);
     if (restore_rules_admit_message(a, s, &m) != 0) return E_INVAL;
     if (m.time_ns < counts.last_ns) m.time_ns = counts.last_ns;
-    int64_t ttl_ns = s->config.allow_msg_ttl && m.header.bytes != 0 ? header_ttl(m.header) : 0;
+    int64_t ttl_ns = s->config.allow_msg_ttl && m.header.bytes != 0 ? apply_clock_ttl(s, m.header) : 0;
     /* What is published next is of now: times must not descend, whatever clock the backup is of. */
     if (m.time_ns > a->state->now_ns) m.time_ns = a->state->now_ns;
     if (state_level(a->state) >= LEVEL_RESTORE_CANCELLED) restore_firing(s, &m);

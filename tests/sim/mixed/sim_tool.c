@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/tools.h"
 
 #define STEP_NS (100 * NS_PER_US) /* The world runs this long between two checks of the socket. */

@@ -1,6 +1,6 @@
 /* http_answer.c - see http_answer.h. The parser gets all input at once, so it reports each name and
  * value in one piece. */
-#include "broker/leaf/http_answer.h"
+#include "store/base/codec/http_answer.h"
 
 #include <http_parser.h>
 

@@ -5,9 +5,9 @@
 #include "store/base/writer.h"
 
 struct http_answer {
-    const char *field; /* Set by the caller: the name of a header to find, or NULL. */
-    struct writer
-        *body; /* Set by the caller: where to append the body. NULL: parse only the head. */
+    /* The caller sets the first two members. */
+    const char *field;   /* The name of a header to find, or NULL. */
+    struct writer *body; /* Where to append the body; NULL: parse only the head. */
     int status;
     struct text value; /* The first value of `field`, within the input. */
     size_t bytes;      /* How much of the input the answer takes. */

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "broker/leaf/http_answer.h"
+#include "store/base/codec/http_answer.h"
 #include "store/base/err.h"
 #include "store/base/units.h"
 
