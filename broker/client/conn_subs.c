@@ -158,7 +158,10 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
     uint64_t pending_max = c->listener->o.broker->max_pending;
     if ((c->out.bytes > pending_max / 4 * 3 || buffers_crowded(c)) && sender_conn(m->from) != c)
         sender_stall(m->from, 0);
-    if (m->limited != NULL && shares_is_limited(c)) *m->limited = c->sender;
+    if (m->receiver != NULL) {
+        *m->receiver = c->sender;
+        c->sender->rate_limited = shares_is_limited(c);
+    }
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
     struct reply_grants *grants = c->sender->grants;
     if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&

@@ -32,6 +32,7 @@ void broker_options_complete(struct broker_options *o)
     default_u64(&o->max_pending, MIB(64));
     default_u64(&o->ping_interval_ns, 120 * NS_PER_S);
     default_u64(&o->write_deadline_ns, 10 * NS_PER_S);
+    default_u64(&o->engine.front_silence_ns, 2 * NS_PER_S);
     default_u64(&o->auth_timeout_ns, 2 * NS_PER_S);
     default_u64(&o->lame_duck_duration_ns, 120 * NS_PER_S);
     default_u64(&o->lame_duck_grace_ns, 10 * NS_PER_S);

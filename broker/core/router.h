@@ -38,7 +38,7 @@ struct message {
     bool streamed;         /* by a stream's import: it goes no further */
     bool answer;           /* JetStream's or the system's: nobody is asked by it */
     bool placed;           /* A push consumer has chosen this node: queue groups use a member here. */
-    struct sender **limited; /* If not NULL, a receiver with a rate limit enters its sender here. */
+    struct sender **receiver; /* If not NULL, a connection that gets it enters its sender here. */
     struct text deliver;   /* JetStream: route by this subject, show `subject`; empty: same */
     uint64_t holder;       /* If not 0, the queue group `group` uses a member behind this front. */
     struct text group;

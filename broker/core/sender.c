@@ -57,6 +57,7 @@ void sender_release(struct sender *s)
         struct sender *link = s->login == s ? NULL : s->login;
         permissions_free(s->rights);
         reply_grants_free(s->grants);
+        free(s->unacked);
         free(s);
         s = link;
     }

@@ -46,6 +46,9 @@ struct sender {
     uint32_t pauses;    /* Calls of sender_pause that have not been undone. */
     uint64_t id;        /* Unique on this node; 0 for a peer. */
     struct mono slowed_until; /* The end of the last pause by a rate limit, also of a channel. */
+    bool rate_limited;  /* A rate limit applied to it at its last delivery from JetStream. */
+    bool owns_keys;     /* It has written a key with an owner (js/stream/key_owner.h). */
+    struct unacked *unacked; /* One allocation, or NULL (js/common/unacked.h). */
     bool no_responders; /* It wants a 503 for a request that has no subscriber. */
 
     /* The sender whose account, rights and grants apply: this one, or the link of a channel. */

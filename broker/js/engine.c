@@ -331,7 +331,8 @@ static void on_acked(void *ctx, struct consumer *c, enum ack_kind kind, stream_s
     struct engine *e = ctx;
     struct js_consumer *jc = c->engine;
     jc->active = env_mono(e->o.env);
-    if (kind == ACK_NAK || kind == ACK_PROGRESS || kind == ACK_UNSENT || kind == ACK_QUEUED)
+    if (kind == ACK_NAK || kind == ACK_PROGRESS || kind == ACK_UNSENT || kind == ACK_QUEUED ||
+        kind == ACK_LOST)
         redeliver_changed(jc, seq);
     if (kind == ACK_EXHAUSTED) {
         advisory_max_deliver(jc, seq, (uint32_t)c->config.max_deliver);

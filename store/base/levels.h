@@ -88,6 +88,7 @@ enum {
                                  * once, and restores and remote copies take all that can be stored. */
     LEVEL_SUSPEND = 6,          /* Work that crashes nodes is suspended (suspension.h). */
     LEVEL_HOLDERS = 6,          /* A delivery names the front that gets it (js/consumer/recall.h). */
+    LEVEL_LOSS = 6,             /* gannet.owned_keys, gannet.redeliver_on_loss and ACK_LOST. */
     LEVEL_REDRIVE_CHECKS = 6,   /* A redrive refuses published letters and outdated values. */
     LEVEL_RESTORE_DELETION = 6, /* A restore carries the deletion of an account's JWT over. */
     LEVEL_RESTORE_CANCELLED = 6, /* A cancelled schedule stays cancelled in a restore. */

@@ -266,6 +266,11 @@ struct engine {
     /* Set by broker/front: apply has ended this epoch of a session, and the earlier ones. */
     void (*epoch_ended)(void *ctx, uint64_t session, uint64_t epoch);
     void *epoch_ctx;
+    /* Set by broker/loss: a peer has sent ENGINE_FRONTS. */
+    void (*fronts_reported)(void *ctx, node_id from, struct reader *r);
+    void *fronts_ctx;
+    struct map silent;        /* On the leader: the holders of the fronts that have fallen silent. */
+    uint64_t withdrawn_keys;  /* Delete markers that this node has stored for lost owners. */
     size_t holding;           /* Committed deliveries that are not sent yet (unreadable.c). */
     uint64_t subject_changes; /* Counts the changes of streams' subjects. */
     struct list accounts, streams, consumers;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/core/sender.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/suspend.h"
 #include "broker/js/consumer/ack.h"
@@ -83,9 +84,9 @@ bool deliver_send(struct js_consumer *jc,
 {
     struct engine *e = jc->engine;
     char reply[JS_REPLY_BYTES];
-    struct sender *limited = NULL;
+    struct sender *receiver = NULL;
     struct message out = {.account = to->account,
-                          .limited = &limited,
+                          .receiver = &receiver,
                           .subject = m->subject,
                           .reply = deliver_reply(jc, m, it, reply),
                           .header = m->header,
@@ -102,7 +103,7 @@ bool deliver_send(struct js_consumer *jc,
     size_t receivers = bare || pin.bytes != 0 ? deliver_more_headers(e, &out, bare, pin)
                                               : router_publish(e->o.router, &out);
     if (receivers != 0) member_queue_sent(jc, it, to);
-    ack_extend_sent(jc, it, limited);
+    ack_extend_sent(jc, it, receiver != NULL && receiver->rate_limited ? receiver : NULL);
     return receivers != 0;
 }
 

@@ -4,7 +4,8 @@
  * COMMAND_LEVELED and a u8 level. Some commands continue after the fields of the table:
  *
  *   deliver, ahead, next  list fresh, list again; level 5: u64 expected token, u64 token, list passed
- *   ack                   list; level 3, for ACK_UNSENT and (level 6) ACK_QUEUED: varint cseq
+ *   ack                   list; level 3, for ACK_UNSENT and (level 6) ACK_QUEUED and
+ *                         ACK_LOST: varint cseq
  *   atomic, run           `count` whole publishes
  *   fire                  `count` schedule items
  *   survey                `count` filters, each a text16
@@ -221,9 +222,10 @@ void entry_put_ack(struct writer *w, const struct command_ack *c, const stream_s
 {
     uint8_t level = c->kind == ACK_UNSENT ? LEVEL_UNSENT : LEVEL_FIRST;
     if (c->kind == ACK_QUEUED) level = LEVEL_POLICIES;
+    if (c->kind == ACK_LOST) level = LEVEL_LOSS;
     size_t at = begin(w, COMMAND_ACK, c->kind == ACK_DEAD ? LEVEL_DEAD_LETTERS : level, c);
     put_seqs(w, seqs, c->seq_count);
-    if (c->kind == ACK_UNSENT || c->kind == ACK_QUEUED) writer_varint(w, c->cseq);
+    if (c->kind == ACK_UNSENT || c->kind >= ACK_QUEUED) writer_varint(w, c->cseq);
     writer_close32(w, at);
 }
 
@@ -455,8 +457,8 @@ static bool get_rest(struct reader *r, struct command *c, bool more)
         return true;
     case COMMAND_ACK:
         c->ack.seqs = get_seqs(r, &c->ack.seq_count);
-        if (c->ack.kind == ACK_UNSENT || c->ack.kind == ACK_QUEUED) c->ack.cseq = reader_varint(r);
-        return c->ack.kind <= ACK_QUEUED;
+        if (c->ack.kind == ACK_UNSENT || c->ack.kind >= ACK_QUEUED) c->ack.cseq = reader_varint(r);
+        return c->ack.kind <= ACK_LOST;
     case COMMAND_FIRE:
         return get_schedules(r, &c->fire);
     case COMMAND_SURVEY:

@@ -174,7 +174,8 @@ enum ack_kind {
     ACK_EXHAUSTED, /* leader: max_deliver reached */
     ACK_UNSENT,    /* nobody was there to get it: as if it hadn't been delivered, due after delay */
     ACK_DEAD,      /* Leader: the given-up messages become dead letters. */
-    ACK_QUEUED     /* The wait restarts, unless a NAK or a delivery after `cseq` came meanwhile. */
+    ACK_QUEUED,    /* The wait restarts, unless a NAK or a delivery after `cseq` came meanwhile. */
+    ACK_LOST       /* The receiver of delivery `cseq` is gone: the message is due at once. */
 };
 struct command_ack {
     uint32_t stream, consumer;

@@ -528,6 +528,12 @@ static void pass_list(struct consumer *c)
     if (c->latest->next == 0) drop_list(c);
 }
 
+bool consumer_redelivers_on_loss(const struct consumer *c)
+{
+    return c != NULL && c->config.redeliver_on_loss && !c->local &&
+           state_level(c->stream->state) >= LEVEL_LOSS;
+}
+
 bool consumer_tracks(const struct consumer *c)
 {
     if (c->config.ack_policy != ACK_POLICY_NONE) return true;

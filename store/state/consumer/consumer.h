@@ -55,6 +55,7 @@ struct consumer_config {
     struct text dead_letter;  /* From the metadata (setting_keys.h); empty for none. */
     uint32_t max_per_subject; /* The same; 0 for no limit. */
     bool extend_ack_wait;     /* The same; see broker/js/consumer/member_queue.h. */
+    bool redeliver_on_loss;   /* The same; see consumer_redelivers_on_loss. */
     int priority_policy;
     struct text *priority_groups;
     size_t priority_group_count;
@@ -238,6 +239,8 @@ NODISCARD int consumer_next(struct consumer *c,
  * for a replicated pull consumer without: the sending node acks for its client, or takes the
  * message back if the request has ended meanwhile. */
 bool consumer_tracks(const struct consumer *c);
+/* Returns whether the messages of a lost member come again at once. Accepts NULL. */
+bool consumer_redelivers_on_loss(const struct consumer *c);
 /* Records a first delivery and returns its consumer sequence. */
 uint64_t consumer_deliver(struct consumer *c, stream_seq sseq, int64_t now_ns);
 /* What lies up to `to` is passed over: nothing of it matches, or it is gone. */

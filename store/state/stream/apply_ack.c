@@ -57,6 +57,14 @@ static uint64_t ack_queued(struct consumer *c, const struct command_ack *command
     return 1;
 }
 
+/* A message that its receiver has refused with a delay keeps that delay. */
+static uint64_t ack_lost(struct consumer *c, const struct command_ack *command, stream_seq seq)
+{
+    struct consumer_pending p;
+    if (!pending_find(&c->pending, seq, &p) || p.cseq != command->cseq || p.delay_ns >= 0) return 0;
+    return ack_delay(c, command, seq);
+}
+
 static bool pending_upto(const struct consumer *c, stream_seq seq)
 {
     return c->pending.count != 0 && pending_first(&c->pending, NULL) <= seq;
@@ -134,7 +142,7 @@ static uint64_t ack_exhausted(struct consumer *c, const struct command_ack *comm
 static uint64_t (*const ack_kinds[])(struct consumer *, const struct command_ack *, stream_seq) = {
     [ACK_ACK] = ack_one,        [ACK_NAK] = ack_delay,     [ACK_TERM] = ack_term,
     [ACK_PROGRESS] = ack_delay, [ACK_ALL] = ack_upto,      [ACK_EXHAUSTED] = ack_exhausted,
-    [ACK_UNSENT] = ack_delay,   [ACK_QUEUED] = ack_queued,
+    [ACK_UNSENT] = ack_delay,   [ACK_QUEUED] = ack_queued, [ACK_LOST] = ack_lost,
 };
 
 /* For releasing the messages that an ack names. */
@@ -206,7 +214,7 @@ void apply_ack(struct apply *a, struct command_ack *command)
         if (all && !bulk_allowed(c->stream) && pending_upto(c, seq)) a->result.rest.from = seq;
         if (count == 0) continue;
         a->result.count += count;
-        if (kind != ACK_NAK && kind != ACK_UNSENT && kind != ACK_QUEUED)
+        if (kind != ACK_NAK && kind != ACK_UNSENT && kind != ACK_QUEUED && kind != ACK_LOST)
             c->ack_floor.last_ns = s->now_ns;
         WATCH(s, acked, c, kind, seq);
     }

@@ -84,6 +84,7 @@ struct stream_config {
     struct stream_source *mirror, *sources;
     size_t transform_count, republish_count, mirror_count, source_count;
     int64_t delete_marker_age_ns; /* From the metadata (setting_keys.h); 0 to keep markers. */
+    bool owned_keys;              /* The same; see broker/js/stream/key_owner.h. */
     struct text pedantic; /* JSON. A request has it beside the settings; it is not stored. */
     struct config_decoded decoded;
 };
