@@ -17,8 +17,9 @@ enum work_kind { WORK_NONE, WORK_DELIVERY, WORK_COPY, WORK_SCHEDULE, WORK_APPLY,
 struct work {
     enum work_kind kind;
     uint32_t stream;
-    uint32_t consumer; /* WORK_DELIVERY: its id, which is 0 for all local consumers of the stream. */
-    uint64_t number;   /* WORK_APPLY: the log index. Otherwise suspension_resumes at the time. */
+    uint32_t
+        consumer;    /* WORK_DELIVERY: its id, which is 0 for all local consumers of the stream. */
+    uint64_t number; /* WORK_APPLY: the log index. Otherwise suspension_resumes at the time. */
 };
 
 struct crash_history {
@@ -30,7 +31,8 @@ struct crash_history {
 /* Makes `work` the thread's current work. Returns the previous one, which the caller passes to this
  * function again when it has finished. */
 struct work crash_note_set(struct work work);
-/* Reads the crashes of the node with this store_dir. A missing or unreadable file counts as none. */
+/* Reads the crashes of the node with this store_dir. A missing or unreadable file counts as none.
+ */
 void crash_note_read(const char *store_dir, int64_t now_s, struct crash_history *out);
 /* Records crashes from now on. With NULL, a crash in apply only names its entry on standard error.
  * Call it once, on the loop's thread. */

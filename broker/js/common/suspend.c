@@ -41,7 +41,8 @@ static bool has_crashed(const struct engine *e, struct work w)
     return false;
 }
 
-/* Local consumers run in safe mode, since clients read a bucket with them. None survives a start. */
+/* Local consumers run in safe mode, since clients read a bucket with them. None survives a start.
+ */
 bool suspend_applies(const struct engine *e, struct work w)
 {
     if (e->o.safe && (w.kind != WORK_DELIVERY || w.consumer != 0)) return true;

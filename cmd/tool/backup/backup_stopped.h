@@ -1,8 +1,8 @@
 /* backup_stopped.h - takes a backup from the folder of a stopped node, which it does not change.
  *
  * The node's files hold the state as of its last flush. The later entries of its log are applied to
- * a scratch copy, and a checkpoint of that copy is the backup. Every call that fails has printed the
- * reason. */
+ * a scratch copy, and a checkpoint of that copy is the backup. Every call that fails has printed
+ * the reason. */
 #pragma once
 
 #include "cmd/tool/backup/backup_folder.h"

@@ -93,7 +93,8 @@ def test_jetstream_waits_for_a_stalled_reader_and_keeps_the_order(env, size):
         consumer(client, "S", "acked", ack_wait=backups.HOUR_NS)
         consumer(client, "S", "unacked", ack_policy="none")
         local = {"name": "local", "ack_policy": "none", "mem_storage": True, "num_replicas": 1}
-        client.api("CONSUMER.CREATE.S.local", {"stream_name": "S", "config": {**local, "inactive_threshold": 60 * SECOND}})
+        local["inactive_threshold"] = 60 * SECOND
+        client.api("CONSUMER.CREATE.S.local", {"stream_name": "S", "config": local})
         sub = read(client)
         eventually(lambda: max(pending(node)) > MIB, 30, f"output for the {kind}")
         admin.js_pub("s.a")  # A round through the log, in which the node could have sent more.

@@ -18,7 +18,8 @@ static bool planted(const char *kind, const struct stream *s)
 
 WRAPPED(bool, key_order_update, struct js_consumer *jc)
 {
-    CHECK(!planted("picking", jc->consumer->stream) || stream_counts(jc->consumer->stream).msgs == 0);
+    CHECK(!planted("picking", jc->consumer->stream) ||
+          stream_counts(jc->consumer->stream).msgs == 0);
     return __real_key_order_update(jc);
 }
 
@@ -34,16 +35,26 @@ WRAPPED(void, remote_copy_turn, struct js_stream *js)
     __real_remote_copy_turn(js);
 }
 
-WRAPPED(size_t, state_schedules, const struct stream *s, int64_t now, struct schedule_item *to, size_t max)
+WRAPPED(size_t,
+        state_schedules,
+        const struct stream *s,
+        int64_t now,
+        struct schedule_item *to,
+        size_t max)
 {
     CHECK(!planted("scheduling", s));
     return __real_state_schedules(s, now, to, max);
 }
 
 /* This one crashes for a message of any stream whose body is "fatal". */
-WRAPPED(stream_seq, store_append, struct store_stream *ss, const struct store_msg *m, struct slice owner)
+WRAPPED(stream_seq,
+        store_append,
+        struct store_stream *ss,
+        const struct store_msg *m,
+        struct slice owner)
 {
-    CHECK(!text_same_string(getenv("GANNET_CRASH_IN"), "applying") || !text_equal(m->body, TEXT("fatal")));
+    CHECK(!text_same_string(getenv("GANNET_CRASH_IN"), "applying") ||
+          !text_equal(m->body, TEXT("fatal")));
     return __real_store_append(ss, m, owner);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
