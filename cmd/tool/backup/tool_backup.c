@@ -211,6 +211,10 @@ static int check_encrypted(struct job *j)
         clear = cipher_stream_key_id((const uint8_t *)head.at, head.bytes) == 0;
     }
     if (has_keys && !clear) return 0;
+    /* The variable may only be there to read older backups. */
+    if (j->key_file == NULL)
+        return backup_fail(0, "warning: this backup is not encrypted, as %s does not encrypt its store",
+                           j->client.host);
     return backup_fail(E_KEY,
                        "a key was given, but %s does not encrypt its store, so the backup would "
                        "not be encrypted either. Nothing was copied. Give the node a key, or make "
