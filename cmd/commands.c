@@ -123,6 +123,7 @@ static const struct command {
     {"health",  NULL,         run_health,  "Exit with status 0 if that service accepts clients"},
     {"config",  NULL,         run_config,  "Show the effective settings and the origin of each"},
     {"doctor",  tool_doctor,  NULL,        "Say what is wrong with a running cluster or a stopped node, and what to do"},
+    {"policy",  tool_policy,  NULL,        "Show the policies in effect and their values, or what those of a file would delete"},
     {"backup",  tool_backup,  NULL,        "Copy all accounts of a running cluster into a folder; verify or list such copies"},
     {"restore", tool_restore, NULL,        "Restore such a backup into an empty cluster"},
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},

@@ -72,11 +72,20 @@ static void warn_if_unknown(struct conf *c, const struct ocis *ocis, const char 
     }
 }
 
+/* These two variables also work with a config file, whose keys win. */
+static int set_policies(struct conf *c)
+{
+    const char *profile = variable_without_comment(&c->arena, variable_value("GANNET_PROFILE"));
+    const char *policies = variable_value("GANNET_POLICIES");
+    int rc = profile == NULL ? 0 : conf_set(c, "profile", profile, "GANNET_PROFILE");
+    return rc != 0 || policies == NULL ? rc : conf_set(c, "policies", policies, "GANNET_POLICIES");
+}
+
 int settings_read(const struct flags *f, struct ocis *ocis, struct conf **out)
 {
     struct conf *c = *out = check_alloc(sizeof *c);
     conf_init(c);
-    int rc = ocis == NULL ? 0 : ocis_conf(ocis, c);
+    int rc = ocis == NULL ? set_policies(c) : ocis_conf(ocis, c);
     if (rc == 0 && f->config != NULL) rc = conf_read(c, f->config);
     /* As a variable, the setting is no error for the earlier version that a node goes back to. */
     const char *held = variable_without_comment(&c->arena, variable_value(HELD_LEVEL));

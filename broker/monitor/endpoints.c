@@ -23,6 +23,7 @@ const struct monitor_row monitor_rows[] = {
     {"/readyz",         healthz_ready,    MONITOR_HEALTH,  DEBUG_ABSENT, NULL},
     {"/startupz",       healthz_startup,  MONITOR_HEALTH,  DEBUG_ABSENT, NULL},
     {"/statusz",        statusz_answer,   MONITOR_JSON,    DEBUG_TOKEN,  "STATUSZ"},
+    {"/policyz",        policyz_answer,   MONITOR_JSON,    DEBUG_TOKEN,  "POLICYZ"},
     {"/metrics",        metrics_answer,   MONITOR_METRICS, DEBUG_TOKEN,  NULL},
     {"/",               page_answer,      MONITOR_HTML,    DEBUG_PUBLIC, NULL},
 };

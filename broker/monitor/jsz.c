@@ -6,6 +6,7 @@
 
 #include "broker/js/api/js_info.h"
 #include "broker/monitor/monitor.h"
+#include "broker/monitor/status/policy_report.h"
 #include "broker/monitor/status/survey.h"
 
 /* ---- pieces for /varz and /jsz ---- */
@@ -155,6 +156,9 @@ static void write_totals(const struct jsz *z, struct json_out *j)
     json_out_u64(j, "redelivered", t->redelivered);
     json_out_u64(j, "acks_after_redelivery", t->acked_again);
     json_out_u64(j, "acks_late", t->acks_late);
+    struct roster roster;
+    roster_read(z->m, &roster);
+    policy_report_rules(z->m, &roster, j);
     json_out_object_end(j);
     if (group_leads(z->m->parts->group)) {
         json_out_u64(j, "streams_leader", t->streams);
@@ -238,6 +242,7 @@ static enum jsz_phase step_stream(struct jsz *z, struct json_out *j)
     json_out_text(j, "name", s->config.name);
     js_info_stream_members(z->m->engine, s, j, NULL);
     js_info_alone(z->m->engine, j);
+    policy_report_asset(s, NULL, j);
     if (z->o.depth < JSZ_CONSUMERS) return after_consumers(z, j);
     json_out_array(j, "consumer_detail");
     return JSZ_CONSUMER;
@@ -250,7 +255,10 @@ static enum jsz_phase step_consumer(struct jsz *z, struct json_out *j)
         json_out_array_end(j);
         return after_consumers(z, j);
     }
-    js_info_consumer(z->m->engine, c, j);
+    json_out_object(j, NULL);
+    js_info_consumer_members(z->m->engine, c, j);
+    policy_report_asset(c->stream, c, j);
+    json_out_object_end(j);
     return JSZ_CONSUMER;
 }
 

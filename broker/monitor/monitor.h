@@ -107,6 +107,7 @@ int jsz_account(struct monitor *m, struct monitor_query *q, struct json_out *j);
 /* Returns true if accountz_stats would list an account. */
 bool accountz_has_stats(struct monitor *m, struct monitor_query *q);
 int jsz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
+int policyz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int raftz_answer(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int raftz_queues(struct monitor *m, struct monitor_query *q, struct json_out *j);
 int process_expvarz(struct monitor *m, struct monitor_query *q, struct json_out *j);

@@ -117,6 +117,7 @@ function drawVerdict(status) {
   ];
   setVerdict(status.status, headlines[status.status], facts.map(unbroken).join(" \u00b7 "));
   replace("findings", ...status.findings.map(finding));
+  replace("suggestions", ...status.suggestions.map((text) => element("p", "muted", element("b", "", "Suggestion: "), ...advice(text))));
 }
 
 // ---- plots ----
@@ -216,6 +217,19 @@ function streamState(stream) {
   return badge(...STATES[stream.state]);
 }
 
+const policyNotes = (row) => Object.entries(row.policy ?? {}).map(([key, laid]) => `${key} ${laid.text || "off"} (${laid.origin})`);
+
+function drawPolicies(rules) {
+  byId("policies-card").hidden = rules.length === 0;
+  replace("policies", ...table([
+    ["Rule", "", (rule) => rule.origin],
+    ["Account", "", (rule) => rule.account],
+    ["Stream", "", (rule) => rule.stream],
+    ["Consumer", "", (rule) => named(rule.consumer ?? NONE, rule.durable && "durable only")],
+    ["Sets", "", (rule) => rule.set.map((each) => `${each.key} ${each.value || "off"}`).join(", ")],
+  ], rules));
+}
+
 function drawAssets(status) {
   const front = (status.front || []).some((session) => session.state !== "plain");
   for (const id of ["consumers", "streams"]) byId(id).closest(".card").hidden = front;
@@ -223,14 +237,14 @@ function drawAssets(status) {
   const orderNote = (c) => c.max_ack_pending_per_subject && `${number(c.max_ack_pending_per_subject)} at a time for each subject, ${number(c.held)} held`;
   const deadNote = (c) => c.dead_letter && `${number(c.dead_letters)} dead letters to ${c.dead_letter}`;
   drawList("consumers", status, [
-    ["Consumer", "", (c) => named(c.name, c.stream, accountNote(c), c.description, orderNote(c), deadNote(c))],
+    ["Consumer", "", (c) => named(c.name, c.stream, accountNote(c), c.description, orderNote(c), deadNote(c), ...policyNotes(c))],
     ["State", "short", (c) => badge(...STATES[c.state])],
     ["Waiting", "number", (c) => number(c.backlog)],
     ["Unacknowledged", "number", unacknowledged],
     ["Last ack", "number", (c) => (c.last_ack ? ago(status, c.last_ack) : NONE)],
   ]);
   drawList("streams", status, [
-    ["Stream", "", (s) => named(s.name, accountNote(s), s.description)],
+    ["Stream", "", (s) => named(s.name, accountNote(s), s.description, ...policyNotes(s))],
     ["State", "short", streamState],
     ["Messages", "number", (s) => number(s.messages)],
     ["Size", "number", (s) => size(s.bytes)],
@@ -300,6 +314,7 @@ function draw(status) {
   drawNodes(status.nodes);
   drawFronts(status);
   drawAssets(status);
+  drawPolicies(status.policies?.rules ?? []);
   replace("registries", ...status.registries.map(registry));
   replace("endpoints", ...status.endpoints.filter((path) => path !== "/").map(link));
   byId("details").hidden = false;
@@ -315,6 +330,7 @@ let latest = 0; // Number of the newest request; answers to older ones are dropp
 function askForToken() {
   setVerdict("quiet", token ? "The token is wrong" : "A token is needed", "Enter the value of NATS_DEBUG_TOKEN.");
   replace("findings");
+  replace("suggestions");
   byId("details").hidden = true;
 }
 
@@ -322,6 +338,7 @@ function showSilence() {
   setVerdict("critical", "This node does not answer",
     "It is stopped or unreachable. Open this page on another node. Any figures below are old.");
   replace("findings");
+  replace("suggestions");
   byId("details").className = "stale";
 }
 

@@ -32,7 +32,8 @@ static void varz_limits(struct monitor *m, struct json_out *j)
     if (o->max_subscriptions != 0) json_out_u64(j, "max_subscriptions", o->max_subscriptions);
     json_out_u64(j, "ping_interval", o->ping_interval_ns);
     json_out_u64(j, "ping_max", o->ping_max);
-    json_out_string(j, "http_host", o->http_host != NULL ? o->http_host : o->host);
+    const char *http_host = o->monitor_host != NULL ? o->monitor_host : o->http_host;
+    json_out_string(j, "http_host", http_host != NULL ? http_host : o->host);
     json_out_i64(j, "http_port", m->http_port);
     json_out_string(j, "http_base_path", o->http_base_path);
     json_out_i64(j, "https_port", m->https_port);

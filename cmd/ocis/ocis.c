@@ -1,6 +1,7 @@
 /* ocis.c - see ocis.h. */
 #include "cmd/ocis/ocis.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -48,6 +49,24 @@ static int add_admin(const struct ocis *o, struct conf *c)
     return conf_set_node(c, "accounts", accounts);
 }
 
+/* The config's `http` is the debug port, so the monitoring port takes the place of `https`. */
+static int set_monitoring(const struct ocis *o, struct conf *c)
+{
+    const struct ocis_setting *port = &o->values[OCIS_MONITORING_PORT];
+    uint64_t number = 0;
+    if (!ocis_settings_on(o, OCIS_MONITORING)) return 0;
+    if (!text_to_u64(text_of(port->text), &number) || number == 0 || number > UINT16_MAX) {
+        snprintf(c->error, sizeof c->error, "%s: '%.100s' is no port", port->origin, port->text);
+        return E_INVAL;
+    }
+    if (!ocis_settings_on(o, OCIS_MONITORING_TLS)) return 0;
+    if (ocis_settings_on(o, OCIS_ENABLE_TLS)) return conf_set(c, "https_port", port->text, port->origin);
+    snprintf(c->error, sizeof c->error,
+             "%s needs NATS_EVENTS_ENABLE_TLS, whose certificate the monitoring port uses",
+             o->values[OCIS_MONITORING_TLS].origin);
+    return E_INVAL;
+}
+
 int ocis_conf(const struct ocis *o, struct conf *c)
 {
     bool clustered = ocis_settings_clustered(o);
@@ -61,6 +80,7 @@ int ocis_conf(const struct ocis *o, struct conf *c)
     if (rc == 0 && clustered && o->values[OCIS_CLUSTER_LISTEN].text[0] == 0) rc = conf_set(c, "cluster.listen", "0.0.0.0:6222", "default");
     if (rc == 0 && tls) rc = set_tls(o, c, "tls");
     if (rc == 0 && tls && o->values[OCIS_FRONT_LISTEN].text[0] != 0) rc = set_tls(o, c, "leafnodes.tls");
+    if (rc == 0) rc = set_monitoring(o, c);
     for (size_t value = 0; value < OCIS_VALUES && rc == 0; value++) {
         const struct ocis_setting *s = &o->values[value];
         const char *key = ocis_settings_rows[value].conf;
@@ -100,6 +120,10 @@ void ocis_warn(const struct ocis *o, struct conf *c)
         conf_value_warn(c, NULL,
                         "NATS_TLS_CERT has no effect, and traffic is not encrypted: set "
                         "NATS_EVENTS_ENABLE_TLS=true");
+    if (!ocis_settings_on(o, OCIS_MONITORING) && o->values[OCIS_MONITORING_PORT].given &&
+        !o->values[OCIS_MONITORING].given)
+        conf_value_warn(c, NULL, "%s has no effect: set NATS_MONITORING_ENABLED=true",
+                        o->values[OCIS_MONITORING_PORT].origin);
     for (size_t i = 0; i < o->warning_count; i++)
         conf_value_warn(c, NULL, "%s", o->warnings[i]);
 }
@@ -121,6 +145,10 @@ int ocis_make_certificate(struct ocis *o)
 void ocis_node(const struct ocis *o, struct node_options *n)
 {
     n->broker.debug_version = VERSION_GANNET;
+    if (ocis_settings_on(o, OCIS_MONITORING)) {
+        n->broker.monitor_host = o->values[OCIS_MONITORING_HOST].text;
+        n->broker.https_port = (int)strtol(o->values[OCIS_MONITORING_PORT].text, NULL, 10);
+    }
     if (ocis_front_is_front(o)) { /* The grace lets a Service turn to the next front. */
         n->broker.lame_duck_grace_ns = 2 * NS_PER_S;
         n->broker.lame_duck_duration_ns = 3 * NS_PER_S;

@@ -32,6 +32,12 @@ const struct ocis_row ocis_settings_rows[OCIS_VALUES] = {
     [OCIS_LOG_FILE]          = {"OC_LOG_FILE OCIS_LOG_FILE NATS_LOG_FILE",                                         "log.file",                         OCIS_TEXT,      "",               "log_file"},
     [OCIS_DEBUG_ADDR]        = {"NATS_DEBUG_ADDR",                                                                 "debug.addr",                       OCIS_TEXT,      "127.0.0.1:9234", "http"},
     [OCIS_DEBUG_TOKEN]       = {"NATS_DEBUG_TOKEN",                                                                "debug.token",                      OCIS_SECRET,    "",               NULL},
+    [OCIS_MONITORING]        = {"NATS_MONITORING_ENABLED",                                                         "monitoring.enabled",               OCIS_BOOL,      "false",          NULL},
+    [OCIS_MONITORING_HOST]   = {"NATS_MONITORING_HTTP_HOST",                                                       "monitoring.http_host",             OCIS_TEXT,      "127.0.0.1",      NULL},
+    [OCIS_MONITORING_PORT]   = {"NATS_MONITORING_HTTP_PORT",                                                       "monitoring.http_port",             OCIS_TEXT,      "8222",           NULL},
+    [OCIS_MONITORING_TLS]    = {"NATS_MONITORING_ENABLE_TLS",                                                      "monitoring.enable_tls",            OCIS_BOOL,      "false",          NULL},
+    [OCIS_PROFILE]           = {"GANNET_PROFILE",                                                                  "gannet.profile",                   OCIS_TEXT,      "",               "profile"},
+    [OCIS_POLICIES]          = {"GANNET_POLICIES",                                                                 "gannet.policies",                  OCIS_TEXT,      "",               "policies"},
     [OCIS_SERVER_NAME]       = {"GANNET_SERVER_NAME",                                                              "gannet.server_name",               OCIS_TEXT,      "",               "server_name"},
     [OCIS_CLUSTER_LISTEN]    = {"GANNET_CLUSTER_LISTEN",                                                           "gannet.cluster_listen",            OCIS_TEXT,      "",               "cluster.listen"},
     [OCIS_CLUSTER_ROUTES]    = {"GANNET_CLUSTER_ROUTES",                                                           "gannet.cluster_routes",            OCIS_TEXT,      "",               "cluster.routes"},
@@ -103,7 +109,7 @@ static bool protects(size_t value)
            value == OCIS_ENABLE_TLS || value == OCIS_HOST || value == OCIS_STORE_DIR ||
            strncmp(ocis_settings_rows[value].yaml, "gannet.cluster_", 15) == 0 ||
            strncmp(ocis_settings_rows[value].yaml, "gannet.hub", 10) == 0 ||
-           value == OCIS_STORE_KEY_FILE;
+           value == OCIS_STORE_KEY_FILE || value == OCIS_POLICIES || value == OCIS_MONITORING_HOST;
 }
 
 /* ---- YAML ---- */
@@ -193,7 +199,7 @@ static int check_unknown(struct ocis *o, const struct ocis_yaml_entry *e, const 
 {
     static const char *const without_effect[] = {"tracing.", "debug.pprof", "debug.zpages"};
     if (e->is_map) return 0;
-    if (path == NULL || conf_text_among(path, "nats|log|debug|gannet"))
+    if (path == NULL || conf_text_among(path, "nats|log|debug|monitoring|gannet"))
         return fail(o, "%s: %s: expected keys below it", e->place, e->path);
     for (size_t i = 0; i < ARRAY_COUNT(without_effect); i++) {
         if (strncasecmp(path, without_effect[i], strlen(without_effect[i])) == 0) return 0;
@@ -276,12 +282,18 @@ bool ocis_settings_reads(const struct ocis *o, struct text variable)
     return false;
 }
 
+static bool is_for_any_start(const char *entry)
+{
+    return strncmp(entry, "GANNET_PROFILE=", 15) == 0 ||
+           strncmp(entry, "GANNET_POLICIES=", 16) == 0;
+}
+
 static bool has_setting(const char *prefix)
 {
     for (char **at = environ; *at != NULL; at++) {
         const char *value = strchr(*at, '=');
         if (value != NULL && value[1] != 0 && strncmp(*at, prefix, strlen(prefix)) == 0 &&
-            is_setting(*at))
+            is_setting(*at) && !is_for_any_start(*at))
             return true;
     }
     return false;
@@ -329,6 +341,9 @@ static bool excludes_comments(size_t value)
         OCIS_FRONT_LISTEN,
         OCIS_HUB,
         OCIS_CLUSTER_VOTER_WAIT,
+        OCIS_MONITORING_HOST,
+        OCIS_MONITORING_PORT,
+        OCIS_PROFILE,
     };
     for (size_t i = 0; i < ARRAY_COUNT(plain); i++) {
         if (plain[i] == value) return true;
@@ -348,7 +363,7 @@ static void take_variable(struct ocis *o, size_t value, const char *name)
     const char *text = variable_value(name);
     if (excludes_comments(value)) {
         text = variable_without_comment(&o->arena, text);
-    } else {
+    } else if (value != OCIS_POLICIES) { /* Its language has comments. */
         warn_of_comment(o, name);
     }
     /* Kubernetes sets NATS_NATS_PORT so for a service named nats-nats; ocis skips it, too. */

@@ -10,25 +10,25 @@
 
 #define BAD_ADDRESS (-2)
 
-static bool fail(const char *what, const char *detail)
+static bool fail(const struct doctor_question *q, const char *what, const char *detail)
 {
-    (void)fprintf(stderr, "gannet doctor: %s%s\n", what, detail);
+    (void)fprintf(stderr, "%s: %s%s\n", q->login->name, what, detail);
     return false;
 }
 
-static bool ask_system_account(const struct tool_login *login, struct writer *answer)
+static bool ask_system_account(const struct doctor_question *q, struct writer *answer)
 {
     static struct tool_client client;
     struct text reply = {0};
-    int rc = tool_client_login(&client, login);
+    int rc = tool_client_login(&client, q->login);
     bool connected = rc == 0;
     if (connected) {
-        rc = tool_client_request(&client, "$SYS.REQ.SERVER.PING.STATUSZ", TEXT(""), &reply);
+        rc = tool_client_request(&client, q->subject, text_of(q->body), &reply);
     }
     if (rc == 0) {
         writer_put(answer, reply.at, reply.bytes);
     } else {
-        (void)fail(client.error, connected ? ". Is the user in the system account?" : "");
+        (void)fail(q, client.error, connected ? ". Is the user in the system account?" : "");
     }
     tool_client_close(&client);
     return rc == 0;
@@ -37,41 +37,42 @@ static bool ask_system_account(const struct tool_login *login, struct writer *an
 /* ---- HTTP ---- */
 
 /* Returns the status as dial_http does. The address is HOST:PORT[/BASE]. */
-static int get_status(const char *address, struct writer *answer)
+static int get_status(const struct doctor_question *q, const char *address, struct writer *answer)
 {
     const struct url u = url_split(text_of(address));
     if (u.scheme.at != NULL || strpbrk(address, " \r\n?#@") != NULL) return BAD_ADDRESS;
     if (u.host.bytes > 255 || u.port.bytes == 0 || u.port.bytes > 7 || u.path.bytes > 256)
         return BAD_ADDRESS;
     if (strspn(u.port.at, "0123456789") < u.port.bytes) return -1; /* No name of a service. */
-    return dial_http(&u, "/statusz", variable_value("NATS_DEBUG_TOKEN"), answer);
+    return dial_http(&u, q->path, variable_value("NATS_DEBUG_TOKEN"), answer);
 }
 
-static bool answered(const char *address, int status)
+static bool answered(const struct doctor_question *q, const char *address, int status)
 {
     if (status == 200) return true;
-    if (status == BAD_ADDRESS) return fail("the URL is not http://HOST:PORT[/BASE]", "");
-    if (status < 0) return fail("cannot connect to ", address);
-    if (status == 401) return fail("set NATS_DEBUG_TOKEN to the token of ", address);
-    if (status == 404) return fail("no /statusz (an older version, or not Gannet) at ", address);
-    return fail("no usable HTTP answer (is it a monitoring or debug port?) from ", address);
+    if (status == BAD_ADDRESS) return fail(q, "the URL is not http://HOST:PORT[/BASE]", "");
+    if (status < 0) return fail(q, "cannot connect to ", address);
+    if (status == 401) return fail(q, "set NATS_DEBUG_TOKEN to the token of ", address);
+    if (status == 404)
+        return fail(q, "no such endpoint (an older version, or not Gannet) at ", address);
+    return fail(q, "no usable HTTP answer (is it a monitoring or debug port?) from ", address);
 }
 
-static bool ask_usual_ports(struct tool_login *login, struct writer *answer)
+static bool ask_usual_ports(const struct doctor_question *q, struct writer *answer)
 {
     static const char *const addresses[] = {"127.0.0.1:8222", "127.0.0.1:9234"};
     for (size_t i = 0; i < ARRAY_COUNT(addresses); i++) {
-        int status = get_status(addresses[i], answer);
-        if (status >= 0) return answered(addresses[i], status);
+        int status = get_status(q, addresses[i], answer);
+        if (status >= 0) return answered(q, addresses[i], status);
     }
-    if (!tool_options_finish(login, true)) return false;
-    if (login->url != NULL) return ask_system_account(login, answer);
-    return fail("no node answers on ports 8222 and 9234 of this machine. ",
-                "Give a URL, or --store DIR for a stopped node");
+    if (!tool_options_finish(q->login, true)) return false;
+    if (q->login->url != NULL) return ask_system_account(q, answer);
+    return fail(q, "no node answers on ports 8222 and 9234 of this machine. ",
+                "Give a URL; see --help");
 }
 
 /* Asks the first port of the list that answers. */
-static bool ask_http_list(struct text list, struct writer *answer)
+static bool ask_http_list(const struct doctor_question *q, struct text list, struct writer *answer)
 {
     bool done = false;
     while (!done && list.bytes != 0) {
@@ -79,26 +80,26 @@ static bool ask_http_list(struct text list, struct writer *answer)
         const char *address =
             url + (text_starts(text_of(url), TEXT("http://")) ? strlen("http://") : 0);
         answer->bytes = 0;
-        done = answered(address, get_status(address, answer));
+        done = answered(q, address, get_status(q, address, answer));
         free(url);
     }
     return done;
 }
 
-bool doctor_remote_ask(struct tool_login *login, struct writer *answer)
+bool doctor_remote_ask(const struct doctor_question *q, struct writer *answer)
 {
     static struct arena texts;
     const char *debug_address = variable_without_comment(&texts, variable_value("NATS_DEBUG_ADDR"));
-    struct text url = text_of(login->url);
-    if (login->url == NULL && login->context == NULL) {
-        if (debug_address == NULL) return ask_usual_ports(login, answer);
-        return answered(debug_address, get_status(debug_address, answer));
+    struct text url = text_of(q->login->url);
+    if (q->login->url == NULL && q->login->context == NULL) {
+        if (debug_address == NULL) return ask_usual_ports(q, answer);
+        return answered(q, debug_address, get_status(q, debug_address, answer));
     }
-    if (text_starts(url, TEXT("http://"))) return ask_http_list(url, answer);
+    if (text_starts(url, TEXT("http://"))) return ask_http_list(q, url, answer);
     if (text_starts(url, TEXT("https://"))) {
-        return fail("https is not supported: use the http port or the system account", "");
+        return fail(q, "https is not supported: use the http port or the system account", "");
     }
-    if (!tool_options_finish(login, true)) return false;
-    if (login->url == NULL) return fail("the context has no URL", "");
-    return ask_system_account(login, answer);
+    if (!tool_options_finish(q->login, true)) return false;
+    if (q->login->url == NULL) return fail(q, "the context has no URL", "");
+    return ask_system_account(q, answer);
 }

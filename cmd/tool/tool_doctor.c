@@ -207,6 +207,12 @@ static void print_text(const json_t *status, const json_t *findings)
     for (size_t i = 0; i < count; i++) {
         print_finding(json_array_get(findings, i));
     }
+    const json_t *suggestions = json_object_get(status, "suggestions");
+    for (size_t i = 0; i < json_array_size(suggestions); i++) {
+        const char *text = json_string_value(json_array_get(suggestions, i));
+        print_paragraph("Hint:", text != NULL ? text : "");
+        (void)putchar('\n');
+    }
     if (all_encrypted(json_object_get(status, "nodes")))
         printf("All nodes are encrypted, and no unencrypted data is left.\n");
     if (count == 0) {
@@ -276,8 +282,10 @@ int tool_doctor(int argc, char **argv)
         return VERDICT_OK;
     }
     struct writer answer = {0};
+    const struct doctor_question question = {&d.login, "/statusz", "$SYS.REQ.SERVER.PING.STATUSZ",
+                                             ""};
     bool examined = d.store != NULL ? doctor_store_examine(d.store, d.key_file, &answer)
-                                    : doctor_remote_ask(&d.login, &answer);
+                                    : doctor_remote_ask(&question, &answer);
     enum verdict verdict = examined ? report(&d, writer_all(&answer)) : VERDICT_UNKNOWN;
     writer_free(&answer);
     return (int)verdict;

@@ -5,6 +5,7 @@
 int tool_doctor(int argc, char **argv);
 int tool_failover(int argc, char **argv);
 int tool_level(int argc, char **argv);
+int tool_policy(int argc, char **argv);
 int tool_redrive(int argc, char **argv);
 int tool_salvage(int argc, char **argv);
 

@@ -12,6 +12,8 @@ x-environment: &environment
   GANNET_CLUSTER_USER: route
   GANNET_CLUSTER_PASSWORD: ${GANNET_ROUTE_PASSWORD:?set it in .env}
   GANNET_FRONT_LISTEN: 0.0.0.0:7422
+  GANNET_PROFILE: ocis
+  GANNET_POLICIES: ${GANNET_POLICIES:-}
   GANNET_ADMIN_PASSWORD: ${GANNET_ADMIN_PASSWORD:-}
   # For the tools, in `docker compose exec` and `run`.
   GANNET_URL: nats://gannet-1:9233,gannet-2:9233,gannet-3:9233

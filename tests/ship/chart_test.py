@@ -33,8 +33,10 @@ EVERYTHING = {
     "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
     "commonLabels": {"team": "files"},
     "storage": {"className": "fast"},
-    "accounts": {"second-ocis": {"maxStorage": "1Gi", "maxStreams": 20, "serviceAccounts": ["a/b", "c/*"]},
-                 "slow": {"maxMessagesPerSecond": 2_000_000, "maxBytesPerSecond": "10Mi"}},
+    "accounts": {
+        "second-ocis": {"maxStorage": "1Gi", "maxStreams": 20, "serviceAccounts": ["a/b", "c/*"]},
+        "slow": {"maxMessagesPerSecond": 2_000_000, "maxBytesPerSecond": "10Mi"},
+    },
     "auth": {"existingSecret": "mine", "anonymousAccount": "ocis"},
     "tls": {"clients": {"secretName": "clients", "verify": True}, "cluster": {"secretName": "nodes"}},
     "encryption": {"secretName": "keys", "previousKey": "old"},
@@ -177,6 +179,15 @@ def test_the_values_reach_the_nodes_pods():
     assert (container["volumeMounts"][-1]["name"], pod["volumes"][-1]["name"]) == ("more", "more")
 
 
+def test_the_profile_and_policies_reach_the_config():
+    rule = {"account": "$G", "stream": "main-queue", "set": {"max_age": "720h", "max_msgs": 20_000_000}}
+    objects = render({"profile": "ocis", "policies": [rule]})
+    config = find(objects, "ConfigMap")["data"]["gannet.conf"]
+    assert "\nprofile: ocis\n" in config and '{"max_age":"720h","max_msgs":20000000}' in config
+    assert any(o["kind"] == "Job" for o in objects), "a Job checks the rules"
+    assert "profile" not in find(render({}), "ConfigMap")["data"]["gannet.conf"]
+
+
 def test_extra_config_keeps_the_fronts_port_and_gives_them_its_payload_limit():
     objects = render({"front": {"accounts": ["ocis"]}, "extraConfig": "max_payload: 8MB\nleafnodes { isolate: true }"})
     config = find(objects, "ConfigMap")["data"]["gannet.conf"]
@@ -199,7 +210,7 @@ def test_the_manuals_commands_install_and_enlarge_the_volumes(kube):
         # No controller runs the test's pod, or finishes the deletion of a StatefulSet that leaves its pods.
         finish = """--wait=false\nkubectl patch statefulset gannet -p '{"metadata": {"finalizers": null}}'"""
         commands = commands.replace("helm test", "helm get hooks").replace("=orphan", f"=orphan {finish}")
-        context = "kubectl() { command kubectl -n gannet \"$@\"; }; export HELM_NAMESPACE=gannet\n"
+        context = 'kubectl() { command kubectl -n gannet "$@"; }; export HELM_NAMESPACE=gannet\n'
         return run(*kube, "sh", "-ec", context + commands, cwd=ROOT)
 
     assert "gannet doctor" in follow("helm install")

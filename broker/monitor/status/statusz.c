@@ -7,6 +7,7 @@
 #include "broker/front/front.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/monitor/monitor.h"
+#include "broker/monitor/status/policy_report.h"
 #include "broker/monitor/status/registry.h"
 #include "broker/monitor/status/survey.h"
 
@@ -187,6 +188,8 @@ static void write_cluster(struct statusz *z, struct json_out *j)
     }
     json_out_array_end(j);
     front_describe(m->front, "", j);
+    policy_report_rules(m, &roster, j);
+    policy_report_suggestions(m, j);
     write_history(m, j);
     write_totals(z, j);
     json_out_array(j, "endpoints");
@@ -224,6 +227,7 @@ static void write_stream(struct state *state, const struct listed *listed, struc
     json_out_u64(j, "messages", counts.msgs);
     json_out_u64(j, "bytes", counts.bytes);
     json_out_u64(j, "consumers", peer_consumers_total(s));
+    policy_report_asset(s, NULL, j);
     json_out_object_end(j);
 }
 
@@ -248,6 +252,7 @@ static void write_consumer(struct state *state, const struct listed *listed, str
         json_out_u64(j, "dead_letters", c->counted.dead_letters);
     }
     if (c->ack_floor.last_ns != 0) json_out_time(j, "last_ack", c->ack_floor.last_ns);
+    policy_report_asset(c->stream, c, j);
     json_out_object_end(j);
 }
 

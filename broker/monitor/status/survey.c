@@ -5,6 +5,7 @@
 #include "broker/auth/leaf_exposure.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/monitor/monitor.h"
+#include "broker/monitor/status/policy_report.h"
 
 void survey_init(struct survey *s, struct monitor *m)
 {
@@ -91,6 +92,7 @@ void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
                                                 s->totals.bytes - s->totals.memory_bytes};
         checks_storage(&s->findings, NULL, used, state_server_limits(s->state));
     }
+    policy_report_members(&s->findings, m, r);
     if (backup_right_unrestricted(m->o)) {
         findings_add(&s->findings, CONDITION_BACKUP_UNRESTRICTED, "%s has no backup_users.",
                      r->self->name);

@@ -68,10 +68,15 @@ encryption:
   key: key # The Secret's entry with the key. Empty, with previousKey: switches encryption off.
   previousKey: "" # The entry with the key before a change.
 
+# "ocis" switches on the built-in policies for ocis and OpenCloud (deploy/docs/policies.md).
+profile: ""
+# Rules that set limits and timeouts by name, for example {stream: main-queue, set: {max_age: 720h}}.
+policies: []
+
 # Appended to the config file, for example "max_payload: 8MB". The keys of its blocks `jetstream`, `cluster` and
 # `leafnodes` are added to the chart's; any other block replaces the chart's.
 extraConfig: ""
-# With extraConfig, a Job checks the config before an installation or upgrade, and stops it if the config is wrong.
+# With extraConfig or policies, a Job checks the config before an installation or upgrade, and stops it if the config is wrong.
 checkConfig: true
 
 # The feature level of the previous version, while you try a new one (deploy/docs/upgrading.md). 0: none.

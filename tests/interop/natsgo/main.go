@@ -66,6 +66,8 @@ var ocisCases = []testCase{
 	{"ocis store", ocisStore},
 	{"ocis objects", ocisObjects},
 	{"ocis pull", ocisPull},
+	{"ocis opencloud starts", openCloudStarts},
+	{"ocis opencloud endpoint", openCloudEndpoint},
 }
 
 // must ends the program with what went wrong and where.

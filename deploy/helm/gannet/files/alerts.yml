@@ -227,6 +227,15 @@ groups:
           summary: "Only some voters have read leases"
           description: "While a voter lacks the setting read_leases, the others may get no lease either, and read with a round trip. `gannet doctor` and the status page give the details."
           action: "Set `read_leases` on all nodes or on none, and restart them one at a time."
+      - alert: GannetPoliciesDiffer
+        expr: max by (job, namespace) (nats_gannet_condition{condition="policies_differ"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node has other policies"
+          description: "The profile or the policies in a node's config are not in effect. Policies change only when a majority of the voters has the same ones. `gannet doctor` and the status page give the details."
+          action: "Give all nodes the same `profile` and `policies`, and reload them. `gannet policy` shows those in effect."
       - alert: GannetLevelHeld
         expr: max by (job, namespace) (nats_gannet_condition{condition="level_held"}) > 0
         for: 1h
@@ -343,7 +352,7 @@ groups:
         annotations:
           summary: "A stream grows without a limit"
           description: "The stream has no limit on age, size or messages, and holds over 10,000 messages or 100 MiB. It grows until the disk is full. ocis creates main-queue like this. `gannet doctor` and the status page give the details."
-          action: "Set a limit, for example with `nats stream edit NAME --max-age 7d`."
+          action: "Set a limit with a policy, such as `{ stream: main-queue, set { max_age: 720h } }`. Unlike one from `nats stream edit`, it stays when the application updates the stream."
       - alert: GannetNoRecentBackup
         expr: max by (job, namespace) (nats_gannet_condition{condition="no_recent_backup"}) > 0
         for: 1h

@@ -117,6 +117,16 @@ authorization {
 {{- with .Values.auth.anonymousAccount }}
 no_auth_user: {{ . | quote }}
 {{- end }}
+{{- with .Values.profile }}
+profile: {{ . }}
+{{- end }}
+{{- with .Values.policies }}
+policies: [
+  {{- range . }}
+  {{ toRawJson . }}
+  {{- end }}
+]
+{{- end }}
 {{- with $extra }}
 {{ . }}
 {{- end }}

@@ -27,7 +27,7 @@ spec:
   template:
     {{- include "gannet.toolPod" (dict "root" . "name" "rollback" "command" (list "sh" "-c" $refusal) "restartPolicy" "Never") | nindent 4 }}
 {{- end }}
-{{- if and .Values.extraConfig (ne .Values.checkConfig false) }}
+{{- if and (or .Values.extraConfig .Values.policies) (ne .Values.checkConfig false) }}
 {{- $check := include "gannet.jobName" (list . "check") }}
 {{- $mounts := .Values.extraVolumeMounts | default list }}
 {{- $volumes := .Values.extraVolumes | default list }}
