@@ -129,6 +129,7 @@ static const struct command {
     {"import",  tool_import,  NULL,        "Take over streams and consumers of a running nats-server"},
     {"salvage", tool_salvage, NULL,        "Save what is left of a corrupt store that has no other copy"},
     {"redrive", tool_redrive, NULL,        "Send dead letters back to the streams that they came from"},
+    {"resume",  tool_resume,  NULL,        "Resume the work of a stream that was suspended after crashes"},
     {"failover", tool_failover, NULL,      "Make the remote node the cluster, after the loss of the main site"},
     {"raise-level", tool_level, NULL,      "End the trial of a new version: raise the feature level that max_feature_level holds"},
     {"version", NULL,         run_version, "Show the version and the commit"},

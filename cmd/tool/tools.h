@@ -7,6 +7,7 @@ int tool_failover(int argc, char **argv);
 int tool_level(int argc, char **argv);
 int tool_policy(int argc, char **argv);
 int tool_redrive(int argc, char **argv);
+int tool_resume(int argc, char **argv);
 int tool_salvage(int argc, char **argv);
 
 /* If root runs the tool, switches to the owner of the directory, because the server may be unable

@@ -11,7 +11,7 @@ import pytest
 
 import backups
 import natsraw
-from js_helpers import SECOND, consumer, get, make, messages, started
+from js_helpers import SECOND, consumer, get, info, make, messages, started
 from servers import eventually
 
 SCHEDULE = {"Nats-Schedule": "@every 1s", "Nats-Schedule-Target": "bad.fired"}
@@ -109,6 +109,25 @@ def test_work_that_crashes_twice_is_suspended_until_it_is_resumed(env, monkeypat
         node.start(wait=False)
     client = eventually(lambda: backups.login(nodes[-1]), 30)
     assert suspended(nodes[-1]) and messages(client, filled) < count
+    resume = ("resume", "--stream", "BAD", "--account", "A", "--server")
+    backups.tool(env, *resume, backups.url(nodes[-1], "b"), status=1)
+    backups.tool(env, *resume, backups.url(nodes[-1]))
+    eventually(lambda: messages(client, filled) >= count, 30)
+    assert not suspended(nodes[-1])
+    assert "no suspended work" in backups.tool(env, *resume, backups.url(nodes[-1]), status=1)
+
+
+def test_resumed_work_that_still_crashes_is_suspended_again(env, monkeypatch):
+    [node] = crashing(env, monkeypatch, "picking")
+    with supervised([node]) as exits:
+        begin_work(backups.login(node), "picking")
+        eventually(lambda: suspended(node), 60)
+        backups.tool(env, "resume", "--stream", "BAD", "--server", backups.url(node, "a"))
+        eventually(lambda: len(exits) == 4 and suspended(node), 60)
+    client = backups.login(node)
+    assert info(client, "BAD", "C")["name"] == "C"
+    client.api("CONSUMER.DELETE.BAD.C")
+    assert not suspended(node)
 
 
 def test_a_kill_suspends_nothing(env):
