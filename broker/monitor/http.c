@@ -183,10 +183,8 @@ static void request_start(struct http_conn *c, const struct monitor_row *row, st
     r->row = row;
     answer_init(&r->answer, &m->answers, row->format == MONITOR_JSON);
     r->answer.resume = request_resume;
-    if (is_json(row)) {
-        monitor_query_url(q, query);
-        json_out_object(&r->answer.json, NULL);
-    }
+    if (is_json(row) || row->format == MONITOR_METRICS) monitor_query_url(q, query);
+    if (is_json(row)) json_out_object(&r->answer.json, NULL);
     int status = q->bad ? 400 : row->answer(m, q, &r->answer.json);
     r->answer.rest = q->rest;
     if (status == 200 && q->bad) status = 400;

@@ -130,8 +130,8 @@ static void jetstream_rows(const struct metric_input *in, struct metric_list *ou
     GAUGE(out, "server_total_message_bytes", t->bytes, "Bytes in all streams.");
     GAUGE(out, "server_max_memory", in->m->o->js_max_memory, "Limit of memory streams in bytes.");
     GAUGE(out, "server_max_storage", in->m->o->js_max_file, "Limit of file streams in bytes.");
-    GAUGE(out, "gannet_metrics_streams_left_out", in->streams_left_out, "Streams beyond the first 2,000, which have no metrics of their own.");
-    GAUGE(out, "gannet_metrics_consumers_left_out", in->consumers_left_out, "Consumers beyond the first 2,000, which have no metrics of their own.");
+    GAUGE(out, "gannet_metrics_streams_left_out", in->streams_left_out, "Streams that have no metrics of their own: those beyond the first 2,000, or all with by=account.");
+    GAUGE(out, "gannet_metrics_consumers_left_out", in->consumers_left_out, "Consumers that have no metrics of their own: those beyond the first 2,000, or all with by=account.");
     out->absent = in->m->engine == NULL;
 }
 
@@ -205,6 +205,15 @@ static void account_rows(const struct metric_input *in, struct metric_list *out)
     GAUGE(out, "account_max_storage", in->account->max_storage, "Limit of the account's file streams in bytes; -1 for none.");
 }
 
+static void account_sum_rows(const struct metric_input *in, struct metric_list *out)
+{
+    GAUGE(out, "gannet_account_streams", in->account_sums.streams, "Streams of the account.");
+    GAUGE(out, "gannet_account_consumers", in->account_sums.consumers, "Consumers of the account, without the ordered ones of other nodes.");
+    GAUGE(out, "gannet_account_messages", in->account_sums.msgs, "Messages in the account's streams.");
+    GAUGE(out, "gannet_account_pending", in->account_sums.pending, "Messages not yet delivered, summed over those consumers.");
+    GAUGE(out, "gannet_account_ack_pending", in->account_sums.ack_pending, "Messages delivered and not yet acknowledged, summed over those consumers.");
+}
+
 static void account_rate_rows(const struct metric_input *in, struct metric_list *out)
 {
     GAUGE(out, "gannet_account_max_msgs_per_second", in->account->rate.msgs > 0 ? (double)in->account->rate.msgs : NAN, "The account's limit of messages a second on this node. Absent without one.");
@@ -266,6 +275,7 @@ const struct metric_group metric_table_groups[] = {
     {METRIC_PROCESS, SCOPE_NODE,        .rows = front_rows},
     {METRIC_PROCESS, SCOPE_NODE,        .rows = jetstream_rows},
     {METRIC_NO_NODE, SCOPE_ACCOUNT,     .rows = account_rows},
+    {METRIC_NODE,    SCOPE_ACCOUNT,     .rows = account_sum_rows},
     {METRIC_NODE,    SCOPE_ACCOUNT,     .rows = account_rate_rows},
     {METRIC_PROCESS, SCOPE_STREAM,      .rows = stream_rows},
     {METRIC_PROCESS, SCOPE_MIRROR,      .value = 0, "stream_mirror_lag", "Messages still to be copied from the stream in the label mirror_name."},

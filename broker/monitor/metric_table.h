@@ -30,6 +30,11 @@ enum metric_scope {
     SCOPE_CONSUMER,
 };
 
+/* Sums over the streams and consumers of one account. */
+struct metric_sums {
+    uint64_t streams, consumers, msgs, pending, ack_pending;
+};
+
 /* All that the values are computed from. A figure that doesn't apply is NAN. The pointers are never
  * NULL: without an object they point to an empty one. */
 struct metric_input {
@@ -39,6 +44,7 @@ struct metric_input {
     uint64_t streams_left_out, consumers_left_out, memory_bytes, storage_bytes;
     const struct account *account;
     struct state_account_counts account_counts;
+    struct metric_sums account_sums;
     const struct stream *stream;
     struct store_counts counts;
     const struct consumer *consumer;

@@ -21,13 +21,19 @@ struct noted_source {
     uint32_t stream, index;
 };
 
+struct noted_account {
+    struct account *account;
+    struct metric_sums sums;
+};
+
 struct metrics {
     struct answer_rest rest;
     struct metric_input in;
     struct survey survey;
     bool surveyed;
     struct roster roster; /* As of the survey's end. */
-    struct account **accounts;
+    struct noted_account *accounts;
+    size_t assets_max; /* ASSETS_MAX, or 0 with by=account. */
     uint32_t streams[ASSETS_MAX], consumers[ASSETS_MAX];
     struct noted_source sources[ASSETS_MAX];
     size_t account_count, stream_count, consumer_count, source_count;
@@ -165,7 +171,8 @@ static enum pick pick_condition(struct metrics *z, size_t n)
 static enum pick pick_account(struct metrics *z, size_t n)
 {
     if (n >= z->account_count) return PICK_END;
-    z->in.account = z->accounts[n];
+    z->in.account = z->accounts[n].account;
+    z->in.account_sums = z->accounts[n].sums;
     z->in.account_counts = state_account_counts(z->survey.state, text_of(z->in.account->name));
     label(z, "account", z->in.account->name);
     return PICK_SAMPLE;
@@ -314,15 +321,37 @@ static bool write_one(struct metrics *z, struct writer *w)
 static void note_account(struct metrics *z, struct account *a)
 {
     struct state_account_counts n = state_account_counts(z->survey.state, text_of(a->name));
-    z->accounts = check_realloc(z->accounts, (z->account_count + 1) * sizeof(struct account *));
-    z->accounts[z->account_count++] = a;
+    z->accounts = check_realloc(z->accounts, (z->account_count + 1) * sizeof *z->accounts);
+    z->accounts[z->account_count++] = (struct noted_account){.account = a};
     z->in.memory_bytes += n.memory_bytes;
     z->in.storage_bytes += n.storage_bytes;
 }
 
-static void note_stream(struct metrics *z, const struct stream *s)
+/* The survey visits an account before its streams and consumers. */
+static struct metric_sums *current_sums(struct metrics *z)
 {
-    if (z->stream_count == ASSETS_MAX) {
+    CHECK(z->account_count != 0);
+    return &z->accounts[z->account_count - 1].sums;
+}
+
+static void note_consumer(struct metrics *z, const struct consumer *c)
+{
+    struct metric_sums *sums = current_sums(z);
+    sums->consumers++;
+    sums->pending += consumer_backlog(c);
+    sums->ack_pending += c->pending.count;
+    if (z->consumer_count < z->assets_max) {
+        z->consumers[z->consumer_count++] = c->id;
+    } else {
+        z->in.consumers_left_out++;
+    }
+}
+
+static void note_stream(struct metrics *z, const struct stream *s, uint64_t msgs)
+{
+    current_sums(z)->streams++;
+    current_sums(z)->msgs += msgs;
+    if (z->stream_count == z->assets_max) {
         z->in.streams_left_out++;
         return;
     }
@@ -344,11 +373,9 @@ static bool metrics_step(struct answer_rest *rest, struct json_out *j)
     } else if (item.account != NULL) {
         note_account(z, item.account);
     } else if (item.stream != NULL) {
-        note_stream(z, item.stream);
-    } else if (z->consumer_count < ASSETS_MAX) {
-        z->consumers[z->consumer_count++] = item.consumer->id;
+        note_stream(z, item.stream, item.counts.msgs);
     } else {
-        z->in.consumers_left_out++;
+        note_consumer(z, item.consumer);
     }
     return true;
 }
@@ -364,8 +391,12 @@ static void metrics_free(struct answer_rest *rest)
 
 int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *j)
 {
-    struct metrics *z = check_alloc(sizeof *z);
+    const char *by = monitor_query_text(q, "by");
     (void)j;
+    if (by[0] != '\0' && strcmp(by, "account") != 0)
+        return monitor_query_refuse(q, 400, "the parameter by takes only the value account");
+    struct metrics *z = check_alloc(sizeof *z);
+    z->assets_max = by[0] == '\0' ? ASSETS_MAX : 0;
     z->rest = (struct answer_rest){.step = metrics_step, .free = metrics_free};
     z->in = (struct metric_input){.m = m, .survey = &z->survey, .roster = &z->roster};
     survey_init(&z->survey, m);

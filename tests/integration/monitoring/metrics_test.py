@@ -64,6 +64,21 @@ def test_promtool_accepts_the_metrics(node):
     assert len(found) == len(set(found))
 
 
+def test_by_account_has_sums_in_place_of_streams_and_consumers(node):
+    client = node.client()
+    for name in ("A", "B"):
+        monitoring.stream(client, name)
+        monitoring.consumer(client, name, "C")
+        for _ in range(3):
+            client.js_pub(name)
+    client.fetch("A", "C", 1)
+    text = node.text("/metrics?by=account")
+    assert "stream_name=" not in text
+    for name, value in {"streams": 2, "consumers": 2, "messages": 6, "pending": 5, "ack_pending": 1}.items():
+        assert f'\nnats_gannet_account_{name}{{server_name="n1",account="APP"}} {value}\n' in text
+    assert node.get("/metrics?by=stream").status == 400
+
+
 def test_values_of_streams_consumers_and_the_node(node):
     client = populate(node)
     client.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", b"1", client.sub("waiting").subject)
