@@ -62,6 +62,7 @@ static void write_run(struct env_job *job)
 static void write_done(struct env_job *job)
 {
     struct lease *l = CONTAINER_OF(job, struct lease, job);
+    CHECK(l->writing && !l->marked);
     l->writing = false;
     l->marked = l->write_rc == 0;
 }
@@ -110,6 +111,8 @@ log_index lease_read_index(const struct group *g)
     const struct lease *l = &g->lease;
     if (!group_running(g) || l->term != core_peek_term(g->raft) || !runs_until(g, l->held_ns))
         return LEASE_NO_INDEX;
+    CHECK(l->held_ns <=
+          l->asked_ns + LEASE_HOLD_NS); /* It counts from a question, not an answer. */
     bool by_commit = core_peek_leads(g->raft) || BUG(LEASE_READS_COMMITTED);
     log_index index = by_commit ? g->committed : log_durable(g->log);
     return index > l->floor ? index : l->floor;
@@ -130,7 +133,9 @@ bool lease_is_promised(const struct group *g)
 
 void lease_reported(struct group *g)
 {
-    g->lease.promised_ns = end_of_wait(g);
+    uint64_t end_ns = end_of_wait(g);
+    CHECK(end_ns >= g->lease.promised_ns); /* A promise never ends sooner than it said. */
+    g->lease.promised_ns = end_ns;
 }
 
 /* ---- as a leader ---- */
@@ -165,7 +170,9 @@ bool lease_grant(struct group *g, struct peer *p, log_index index)
     }
     l->due = index;
     l->term = core_peek_term(g->raft);
-    l->granted_ns = end_of_wait(g);
+    uint64_t end_ns = end_of_wait(g);
+    CHECK(end_ns >= l->granted_ns);
+    l->granted_ns = end_ns;
     return true;
 }
 
@@ -179,6 +186,7 @@ log_index lease_limit(struct group *g, log_index committed)
         if (p->acked < limit && runs_until(g, p->lease.granted_ns)) limit = p->acked;
     }
     if (limit > l->released) l->released = limit;
+    CHECK(l->released <= committed);
     return l->released;
 }
 

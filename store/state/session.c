@@ -69,6 +69,7 @@ static struct session *session_new(struct state *s, uint64_t id, struct text nam
 static void session_free(struct state *s, struct session *session)
 {
     struct session_account *account = session->account;
+    CHECK(account->session_count != 0 && account->result_bytes >= session_results(session).bytes);
     account->result_bytes -= session_results(session).bytes;
     if (--account->session_count == 0) free(map_take(&s->sessions.accounts, account->name));
     (void)map_take_u64(&s->sessions.by_id, session->id);
@@ -161,6 +162,8 @@ static void drop_confirmed(struct session *session, uint64_t floor)
         size_t bytes = sizeof(uint32_t) + reader_u32(&r);
         uint64_t number = reader_varint(&r);
         if (number + reader_varint(&r) - 1 > floor) break;
+        CHECK(!r.bad && bytes <= w->bytes - session->dropped);
+        CHECK(bytes <= session->account->result_bytes);
         session->dropped += bytes;
         session->account->result_bytes -= bytes;
     }
@@ -196,6 +199,7 @@ static enum session_outcome open_epoch(struct state *s, const struct command_ses
         return SESSION_EXPIRED;
     bool current = c->epoch == session->epoch && c->node == session->node;
     if (c->epoch <= session->epoch && !current) return SESSION_SUPERSEDED;
+    CHECK(c->epoch >= session->epoch); /* A node that the front has left stays fenced. */
     session->epoch = c->epoch;
     session->node = c->node;
     renew(s, session, c->floor);

@@ -29,7 +29,9 @@ struct front_epoch *front_request_epoch_new(const struct front_epoch_ops *ops, v
 
 static void epoch_release(struct front_epoch *epoch)
 {
+    CHECK(epoch->refs != 0);
     if (--epoch->refs != 0) return;
+    CHECK(epoch->ops == NULL && list_empty(&epoch->ties));
     slice_release(&epoch->results);
     free(epoch->kept);
     free(epoch);
@@ -46,6 +48,7 @@ static int kept_compare(const void *a, const void *b)
 void front_request_epoch_begin(struct front_epoch *epoch, struct state *state)
 {
     struct text results = session_results(map_get_u64(&session_all(state)->by_id, epoch->session));
+    CHECK(epoch->ops != NULL && epoch->state == NULL);
     epoch->state = state;
     epoch->recalled_until = state_at(state).index + 1;
     if (results.bytes == 0 || BUG(FRONT_RESEND_APPLIED)) return;
@@ -65,6 +68,7 @@ void front_request_epoch_begin(struct front_epoch *epoch, struct state *state)
 
 void front_request_epoch_end(struct front_epoch *epoch)
 {
+    CHECK(epoch->ops != NULL);
     epoch->ops = NULL;
     LIST_DRAIN (struct front_tie, tie, &epoch->ties, node) {
         tie->cut(tie);
@@ -77,6 +81,8 @@ void front_request_epoch_end(struct front_epoch *epoch)
 struct front_request *front_request_new(struct front_epoch *epoch, uint64_t number)
 {
     struct front_request *r = check_alloc(sizeof *r);
+    /* Only an epoch that has begun knows which requests were carried out before. */
+    CHECK(epoch->ops != NULL && epoch->state != NULL && number != 0);
     r->epoch = epoch;
     r->number = number;
     r->refs = 1;
@@ -86,7 +92,9 @@ struct front_request *front_request_new(struct front_epoch *epoch, uint64_t numb
 
 struct front_request *front_request_ref(struct front_request *r)
 {
-    if (r != NULL) r->refs++;
+    if (r == NULL) return NULL;
+    CHECK(r->refs != 0); /* The front was told that it is complete. */
+    r->refs++;
     return r;
 }
 
