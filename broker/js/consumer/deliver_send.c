@@ -16,7 +16,7 @@
 #include "broker/js/consumer/recall.h"
 #include "broker/js/consumer/redeliver.h"
 #include "broker/js/consumer/unreadable.h"
-#include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/header.h"
 #include "store/base/err.h"
 
 #define DELIVER_DIGITS 16 /* that a reply subject may have more than were weighed */
@@ -57,10 +57,10 @@ static size_t deliver_more_headers(struct engine *e, struct message *m, bool bar
 {
     struct writer w;
     writer_init(&w, m->header.bytes + 64);
-    publish_headers_extend(&w, m->header);
-    if (pin.bytes != 0) publish_headers_put(&w, PIN_KEY, pin);
+    header_extend(&w, m->header);
+    if (pin.bytes != 0) header_put_line(&w, PIN_KEY, pin);
     if (bare) {
-        publish_headers_put_number(&w, "Nats-Msg-Size", m->body.bytes);
+        header_put_number(&w, "Nats-Msg-Size", m->body.bytes);
         m->body = (struct text){0};
     }
     writer_put(&w, "\r\n", 2);

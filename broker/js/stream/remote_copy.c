@@ -28,6 +28,7 @@
 #include "broker/js/common/runtime.h"
 #include "broker/js/common/suspend.h"
 #include "broker/js/stream/copy.h"
+#include "broker/js/stream/remote_copy_impl.h"
 #include "broker/js/stream/remote_retire.h"
 #include "store/base/codec/header.h"
 #include "store/state/command/entry_remote.h"
@@ -42,57 +43,10 @@
 #define ANSWER_NS (5 * NS_PER_S)
 #define RETRY_NS (500 * NS_PER_MS)
 #define NO_ANSWER "the origin does not answer"
+#define NO_DELIVERY                                                                                \
+    "the origin has created the consumer, but nothing arrives: check the import and the "          \
+    "permissions of its deliver subject"
 #define SHOWN(text) (int)(text).bytes, (text).at
-
-enum phase { PHASE_IDLE, PHASE_ASKING, PHASE_RECEIVING };
-
-/* What lasts from a request until its messages are stored. */
-struct attempt {
-    struct arena texts;
-    struct sub answers, deliveries, probes;
-    struct text asked;               /* The subject of the request. */
-    struct mono probed;              /* The time of the last probe; 0: there was none. */
-    struct text consumer;            /* Its name, as the origin has answered. */
-    struct command_copy_remote next; /* The next command, without its messages. */
-    struct writer buffer;            /* Received messages, as the command has them. */
-    uint64_t bytes_max;              /* The limit on the buffers of all copies together. */
-    size_t stored_bytes;             /* Of the buffer's beginning. */
-    uint64_t buffered;               /* Messages after that. */
-    uint64_t cseq;                   /* Of the last delivery. */
-    stream_seq sseq;                 /* The highest sequence that was received or needs no copy. */
-    int64_t until_ns;                /* The latest time among those messages; 0: unknown. */
-    struct store_msg last;           /* The sequence and time of the last delivery. */
-    uint64_t pending;                /* Messages that the origin has yet to send. */
-    struct {
-        char subject[JS_REPLY_BYTES]; /* Empty: no request waits. */
-        uint64_t cseq;
-        struct store_msg last;
-    } flow;
-};
-
-struct remote_copy {
-    struct list_node node;
-    struct js_stream *js;
-    size_t nth;
-    uint64_t identity; /* stream_rules_identity */
-    struct arena texts;
-    struct text name;          /* The name of a consumer of the source's own. */
-    struct text named_deliver; /* If the source names a consumer of its own: its deliver subject. */
-    struct text deletion; /* Otherwise: the subject that deletes a consumer, without its name. */
-    uint32_t origin;      /* As in struct source_apply, when the origin last answered. */
-    bool durable;         /* The origin keeps its messages for the consumer. */
-    bool retired;         /* The consumers that this one replaces are deleted. */
-    enum phase phase;
-    uint64_t epoch; /* The engine's, when the attempt began. */
-    struct attempt attempt;
-    struct mono waits_since, heard, retry_at;
-    bool plain; /* The origin is too old for `sourcing`. */
-    struct proposal proposal;
-    bool proposed, ended;
-    uint64_t reserved_bytes;
-    size_t messages_max; /* Of the next command. It is small after a limit has refused one. */
-    struct remote_copy_status status;
-};
 
 static struct mono now(const struct remote_copy *r)
 {
@@ -115,12 +69,6 @@ static void publish(struct remote_copy *r,
 
 /* ---- the end of an attempt ---- */
 
-static void set_error(struct remote_copy *r, int code, struct text detail)
-{
-    r->status.code = code;
-    (void)snprintf(r->status.detail, sizeof r->status.detail, "%.*s", SHOWN(detail));
-}
-
 /* Stops receiving. What is buffered is still stored. */
 static void stop(struct remote_copy *r)
 {
@@ -133,15 +81,9 @@ static void stop(struct remote_copy *r)
     r->retry_at.ns = now(r).ns + RETRY_NS;
 }
 
-static int setup_error(const struct remote_copy *r)
-{
-    bool mirror = r->js->stream->config.mirror_count != 0;
-    return mirror ? JS_MIRROR_CONSUMER_SETUP_FAILED : JS_SOURCE_CONSUMER_SETUP_FAILED;
-}
-
 static void fail(struct remote_copy *r, struct text why)
 {
-    set_error(r, setup_error(r), why);
+    remote_status_set(r, remote_status_setup_error(r), why);
     stop(r);
 }
 
@@ -252,7 +194,7 @@ static void continue_after(struct remote_copy *r, const struct apply_result *res
     r->messages_max = result->error != JS_OK ? stored + 1 : 2 * r->messages_max;
     if (r->messages_max > COMMAND_MESSAGES) r->messages_max = COMMAND_MESSAGES;
     if (result->error == JS_STREAM_SEQUENCE_NOT_MATCH)
-        set_error(r, JS_MIRROR_CONSUMER_SETUP_FAILED, TEXT(REMOTE_COPY_RECREATED));
+        remote_status_set(r, JS_MIRROR_CONSUMER_SETUP_FAILED, TEXT(REMOTE_COPY_RECREATED));
     answer_flow(r);
 }
 
@@ -369,17 +311,21 @@ static bool on_delivery(struct sub *s, const struct message *m)
 {
     struct remote_copy *r = s->owner;
     struct ack_subject ack;
+    bool stalled = false;
     if (text_starts(m->reply, TEXT("$JS.ACK.")) && ack_subject_parse(m->reply, &ack)) {
         if (!text_equal(ack.consumer, r->attempt.consumer)) return true;
         struct work outer = crash_note_set(suspend_copy(r->js));
         take_message(r, m, &ack);
         (void)crash_note_set(outer);
     } else if (text_starts(m->header, TEXT("NATS/1.0 100"))) {
+        stalled = r->attempt.flow.subject[0] == '\0' &&
+                  header_find(m->header, "Nats-Consumer-Stalled").bytes != 0;
         take_control(r, m);
     } else {
         return true;
     }
     if (r->attempt.probed.ns > r->waits_since.ns) r->status.code = JS_OK;
+    remote_status_received(r, stalled);
     r->heard = r->waits_since = now(r);
     return true;
 }
@@ -409,7 +355,7 @@ static void begin_receiving(struct remote_copy *r, const struct remote_answer *a
     uint64_t share = store_stats(state_store(r->js->engine->o.state)).budget_bytes / BUDGET_SHARE;
     a->bytes_max = share < LIMIT_REMOTE_COPY_BYTES ? share : LIMIT_REMOTE_COPY_BYTES;
     writer_init(&a->buffer, KIB(1));
-    r->status.code = JS_OK;
+    if (!r->blocked) r->status.code = JS_OK;
     r->heard = r->waits_since = now(r);
     r->phase = PHASE_RECEIVING;
     router_subscribe(r->js->engine->o.router, &a->deliveries);
@@ -426,9 +372,9 @@ take_answer(struct remote_copy *r, const struct remote_answer *answer, struct te
     if (next->after.origin != 0 && next->origin != next->after.origin) return;
     if (named && !answer->acked) {
         bool mirror = r->js->stream->config.mirror_count != 0;
-        set_error(r,
-                  mirror ? JS_MIRROR_CONSUMER_REQUIRES_ACK_FC : JS_SOURCE_CONSUMER_REQUIRES_ACK_FC,
-                  TEXT(""));
+        remote_status_set(
+            r, mirror ? JS_MIRROR_CONSUMER_REQUIRES_ACK_FC : JS_SOURCE_CONSUMER_REQUIRES_ACK_FC,
+            TEXT(""));
     } else if (!named && answer->start > r->attempt.sseq + 1) {
         remote_retire_one(
             r->js, r->deletion,
@@ -445,11 +391,11 @@ static bool on_answer(struct sub *s, const struct message *m)
     struct remote_answer answer;
     stop(r);
     if (m->body.bytes == 0) {
-        set_error(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
+        remote_status_set(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
     } else if (remote_consumer_answer(&r->attempt.texts, m->body, &answer) != 0) {
         fail(r, TEXT("the origin's answer is malformed"));
     } else if (answer.code == JS_STREAM_NOT_FOUND || answer.code == JS_CONSUMER_NOT_FOUND) {
-        set_error(r, (int)answer.code, TEXT(""));
+        remote_status_set(r, (int)answer.code, TEXT(""));
     } else if (answer.code != 0) {
         r->plain = answer.code == JS_REQUIRED_API_LEVEL || answer.code == JS_INVALID_JSON;
         fail(r, answer.detail.bytes != 0 ? answer.detail : TEXT("the origin refuses the consumer"));
@@ -515,7 +461,8 @@ static bool is_silent(const struct remote_copy *r)
 
 static void give_up(struct remote_copy *r)
 {
-    fail(r, TEXT(NO_ANSWER));
+    r->blocked |= r->phase == PHASE_RECEIVING && !r->attempt.received;
+    fail(r, r->blocked && r->phase == PHASE_RECEIVING ? TEXT(NO_DELIVERY) : TEXT(NO_ANSWER));
     r->retry_at.ns = 0;
 }
 
@@ -535,7 +482,8 @@ static void probe(struct remote_copy *r)
         give_up(r);
     } else if (a->probed.ns == 0 || now(r).ns - a->probed.ns > SILENCE_NS) {
         if (a->probed.ns == 0) router_subscribe(router, &a->probes);
-        if (a->probed.ns > r->waits_since.ns) set_error(r, setup_error(r), TEXT(NO_ANSWER));
+        if (a->probed.ns > r->waits_since.ns)
+            remote_status_set(r, remote_status_setup_error(r), TEXT(NO_ANSWER));
         a->probed = now(r);
         publish(r, a->asked, a->probes.subject, (struct text){0}, TEXT("probe"));
     }
@@ -574,7 +522,7 @@ static void ask(struct remote_copy *r)
         publish(r, subject, a->answers.subject, r->plain ? (struct text){0} : header,
                 writer_all(&body));
     } else {
-        set_error(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
+        remote_status_set(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
     }
     writer_free(&body);
 }
@@ -615,7 +563,7 @@ struct remote_copy *remote_copy_find(struct js_stream *js, size_t nth, struct li
         struct text request = remote_consumer_subject(
             &r->texts, source, "CREATE", r->name.bytes != 0 ? r->name : text_of(own.text));
         if (!router_heard(js->engine->o.router, js->account, request))
-            set_error(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
+            remote_status_set(r, JS_STREAM_INVALID_CONFIG, TEXT(REMOTE_COPY_UNREACHABLE));
     }
     r->nth = nth;
     r->origin = stream_source_position(js->stream, nth).origin;
@@ -666,35 +614,4 @@ void remote_copy_tick(struct js_stream *js)
             retire(r);
         }
     }
-}
-
-const struct remote_copy_status *remote_copy_status(struct remote_copy *r)
-{
-    if (r == NULL) return NULL;
-    const struct attempt *a = &r->attempt;
-    if (a->consumer.bytes != 0) r->status.lag = a->pending + a->buffered;
-    r->status.silent_ns = r->heard.ns == 0 ? -1 : (int64_t)(now(r).ns - r->heard.ns) + 1;
-    return &r->status;
-}
-
-void remote_copy_put_status(struct remote_copy *r, struct writer *w)
-{
-    const struct remote_copy_status *status = remote_copy_status(r);
-    writer_u64(w, status->lag);
-    writer_i64(w, status->silent_ns);
-    writer_u32(w, (uint32_t)status->code);
-    writer_text16(w, text_of(status->code != JS_OK ? status->detail : ""));
-}
-
-void remote_copy_take_status(struct remote_copy *r, struct reader *in)
-{
-    uint64_t lag = reader_u64(in);
-    int64_t silent_ns = reader_i64(in);
-    uint32_t code = reader_u32(in);
-    struct text detail = reader_text16(in);
-    if (in->bad) return;
-    r->status.lag = lag;
-    if (silent_ns > 0 && (uint64_t)silent_ns < now(r).ns)
-        r->heard.ns = now(r).ns - (uint64_t)silent_ns;
-    set_error(r, (int)code, detail.bytes != 0 ? detail : TEXT(""));
 }

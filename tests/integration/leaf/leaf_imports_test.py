@@ -262,3 +262,25 @@ def test_a_work_queue_is_worked_off_and_sourced_through_an_import(env, layout):
         return js.messages(owner, "JOBS"), js.messages(owner, "OUTBOX"), js.messages(guest)
 
     servers.eventually(lambda: left() == (0, 0, 50), WAIT_S, "empty queues")
+
+
+def test_a_mirror_names_the_subject_that_is_not_imported_until_it_is(env):
+    lacking = JETSTREAM.replace("$JS.FC.>", "unused.>").replace("out.>", "out.flow.>")
+    owner, edge = jetstream_sites(env, "gannet-gannet", "OWNER", lacking)
+    js.stream(owner, "LOG")
+    for _ in range(40):
+        owner.js_pub("LOG.line", b"x" * 100_000)
+    guest, missing = edge.login("guest"), {"flow": "$JS.FC.>", "deliver": "its deliver subject"}
+    for name in missing:
+        external = {"api": "owner.API", "deliver": f"out.{name}"}
+        js.stream(guest, name, subjects=[], mirror={"name": "LOG", "external": external})
+
+    def error(name):
+        return guest.api(f"STREAM.INFO.{name}")["mirror"].get("error", {}).get("description", "")
+
+    servers.eventually(lambda: all(text in error(name) for name, text in missing.items()), WAIT_S, "the errors")
+    store = "jetstream { store_dir: STORE, domain: edge }\n"
+    port = int(edge.json("/varz")["leaf"]["remotes"][0]["urls"][0].split(":")[1])
+    edge.reload(remote(port, "OWNER") + store + accounts(JETSTREAM, "jetstream: enabled"))
+    for name in missing:
+        servers.eventually(lambda name=name: js.messages(guest, name) == 40 and not error(name), WAIT_S, name)
