@@ -2,7 +2,6 @@
  * Parsed once, by the node that proposes; apply sees only the values. */
 #pragma once
 
-#include "store/base/codec/header.h"
 #include "store/state/command/entry.h"
 #include "store/store_types.h"
 
@@ -32,10 +31,5 @@ void publish_headers_parse(struct text header, struct publish_headers *out);
 /* Returns true if the block requires a higher API level than this server has. */
 bool publish_headers_too_new(struct text header);
 
-#define publish_headers_put header_put_line
-#define publish_headers_put_number header_put_number
-#define publish_headers_extend header_extend
-#define publish_headers_find(header, name) header_find(header, (name).at)
-#define publish_headers_ttl header_ttl_parse
 /* Adds the lines that say where and when a message was stored. */
 void publish_headers_put_origin(struct writer *w, struct text stream, const struct store_msg *m);
