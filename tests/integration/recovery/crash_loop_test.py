@@ -93,7 +93,7 @@ def test_work_that_crashes_twice_is_suspended_until_it_is_resumed(env, monkeypat
     with supervised(nodes) as exits:
         filled, count = begin_work(backups.login(nodes[0]), kind)
         for node in nodes:
-            eventually(lambda node=node: suspended(node) == [f"The cluster has suspended {PHRASES[kind]}."], 90)
+            eventually(lambda node=node: suspended(node) == [f"The cluster has suspended {PHRASES[kind]}."], 30)
     assert 2 <= len(exits) <= 2 * size
     assert get(backups.login(nodes[-1], "b"), 1)[1] == b"kept"
     assert any("WORK-SUSPENDED" in node.log() for node in nodes)
