@@ -6,6 +6,7 @@
 
 #include "broker/account/subject.h"
 #include "broker/core/answers.h"
+#include "broker/core/denied_store.h"
 #include "broker/core/js_domain.h"
 #include "broker/core/mappings.h"
 #include "broker/core/request_info.h"
@@ -133,7 +134,11 @@ static void check_login(struct entry *e)
             js_domain_denies_some(login->rights, domain_of(e), to, true))
             refuse(e, "to", to);
     }
-    if (!e->way->server && is_reserved_reply(e->m.reply)) refuse(e, "with Reply of", e->m.reply);
+    bool reserved = !e->way->server && is_reserved_reply(e->m.reply);
+    if (reserved ||
+        (login->rights != NULL &&
+         denied_store(e->in->router, e->m.account, login->rights, domain_of(e), e->m.reply)))
+        refuse(e, "with Reply of", e->m.reply);
 }
 
 static void check_rights(struct entry *e)
@@ -222,8 +227,12 @@ static void answer_nobody(const struct entry *e)
     const struct ingress *in = e->in;
     struct sender *s = e->m.from;
     char room[ANSWERS_HEADER_BYTES];
-    if (e->m.reply.bytes == 0 || !(inbound != NULL ? inbound->alone : s->no_responders)) return;
+    bool wanted = inbound != NULL ? inbound->alone : s->no_responders;
+    /* This node may yet learn of a stream for the message, also if its client wants no 503. */
+    bool may_store = s->kind == SENDER_CLIENT && in->o->jetstream;
+    if (e->m.reply.bytes == 0 || (!wanted && !may_store)) return;
     if (e->to.bytes != 0 && in->nobody != NULL && in->nobody(in->ctx, &e->m)) return;
+    if (!wanted) return;
     const struct message answer = answers_no_responders(&e->m, room);
     sender_answer(s, &answer);
 }

@@ -271,6 +271,8 @@ void leaf_handshake_admitted(struct conn *c)
         /* The other side filters by the permissions that it was sent, so it needs a new link. */
         if (link->rights != rights_digest(c))
             leaf_link_end(link, CLOSE_REVOKED, "a reload has changed the user's permissions");
+        /* A front with clients applies a lowered limit to each of them itself. */
+        if (link->clients == 0) leaf_link_check_subs(link);
         return;
     }
     if (refuse(link, joins_raft_group(link, c->account->system))) return;

@@ -222,6 +222,16 @@ void leaf_link_up(struct leaf_link *link)
 
 /* ---- operations ---- */
 
+void leaf_link_check_subs(struct leaf_link *link)
+{
+    const struct conn *c = link->conn;
+    if (link->state != LEAF_ACTIVE || c->dialled) return;
+    uint64_t each =
+        (link->path->by_key.count + link->clients) / (link->clients + 1); /* Rounded up. */
+    if (each > conn_limit(UINT64_MAX, c->identity.max_subs, c->account->max_subs))
+        leaf_link_end(link, CLOSE_LINK_REFUSED, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
+}
+
 static void op_interest(struct leaf_link *link, const struct parser_op *op)
 {
     struct leaf_path *p = link->path;
@@ -238,10 +248,7 @@ static void op_interest(struct leaf_link *link, const struct parser_op *op)
     leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
     subject = leaf_rules_ack_filter(link, op->subject, room);
     if (subject.bytes != 0) leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
-    const struct conn *c = link->conn;
-    uint64_t each = (p->by_key.count + link->clients) / (link->clients + 1); /* Rounded up. */
-    if (!c->dialled && each > conn_limit(UINT64_MAX, c->identity.max_subs, c->account->max_subs))
-        leaf_link_end(link, CLOSE_LINK_REFUSED, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
+    leaf_link_check_subs(link);
 }
 
 static bool says(struct text line, struct text words)

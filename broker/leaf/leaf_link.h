@@ -136,6 +136,8 @@ struct leaf_extension {
 void leaf_link_activate(struct leaf_link *link);
 /* Clears `no_inboxes`, and announces what the link has not heard. */
 void leaf_announce_inboxes(struct leaf_link *link);
+/* Ends an accepted link that has more subscriptions than its login or account allows. */
+void leaf_link_check_subs(struct leaf_link *link);
 /* Ends the link. `why` is logged and sent as -ERR. A dialled link is dialled again. */
 void leaf_link_end(struct leaf_link *link, enum close_reason reason, const char *why);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "broker/core/trace.h"
+#include "broker/js/stream/schedule.h"
 #include "broker/leaf/leaf_impl.h"
 #include "store/base/array.h"
 
@@ -211,6 +212,8 @@ size_t leaf_route_publish(struct router_leaf *hooks,
     /* A link does not carry these flags, so the other side would execute an answer whose reply
      * subject a client has chosen, with the link's rights (engine_accounts.c, is_request). */
     if ((m->answer || m->streamed) && leaf_rules_is_request(message_route(m))) return 0;
+    /* The other side would check a schedule's subjects only against the rights of the link. */
+    if (m->from != NULL && m->from->kind == SENDER_CLIENT && schedule_exceeds(m)) return 0;
     struct leaf_message lm = {.m = *m};
     if (la->default_domain != NULL && m->deliver.bytes == 0)
         lm.m.subject = into_default_domain(la, m->subject, room);

@@ -15,6 +15,10 @@ def below(top: str, names: str) -> list[str]:
 
 # In each list, a folder may use itself and the folders after it.
 ENGINE_ORDER = below("broker/js", "api consumer stream common codec")
+# Each of these includes its subfolders. Folders on one level use neither each other nor a level before theirs.
+BROKER_LEVELS = ["", "monitor", "front", "leaf", "peers", "client js", "auth", "core", "account"]
+# auth.h declares the functions of `methods`, so a name in a header is no use here.
+AUTH_ORDER = [*below("broker/auth", "methods callout issuers resolver")[1:], "broker/auth"]
 CMD_ORDER = below("cmd", "ocis tool/backup tool/import tool conf node common")
 # The folders of these lists share their structs through one header, so only calls are checked, not includes.
 CALL_ORDERS = [
@@ -69,6 +73,30 @@ def against_order(files: list[str], order: list[str], includes: bool) -> Iterato
 
 def check_engine_order(files: list[str]) -> Iterator[Finding]:
     yield from against_order(files, ENGINE_ORDER, includes=True)
+
+
+def check_broker_order(files: list[str]) -> Iterator[Finding]:
+    levels = {name: level for level, names in enumerate(BROKER_LEVELS) for name in names.split(" ")}
+    folder = {path: path.split("/")[1] if path.count("/") > 1 else "" for path in c_files(files, "broker")}
+    for path in [path for path in folder if folder[path] not in levels]:
+        yield path, 0, "this folder has no place in an order of tests/lint/layout.py"
+        del folder[path]
+    for path, index, name, provider in uses(list(folder), list(folder)):
+        if folder[provider] != folder[path] and levels[folder[provider]] <= levels[folder[path]]:
+            yield path, index, f"{os.path.dirname(path)} may not use {name} of {os.path.dirname(provider)}"
+
+
+def check_auth_order(files: list[str]) -> Iterator[Finding]:
+    for path, index, what in against_order(files, AUTH_ORDER, includes=True):
+        if path.endswith(".c") or ".h of " in what or "no place" in what:
+            yield path, index, what
+
+
+def check_engine_knows_no_connection(files: list[str]) -> Iterator[Finding]:
+    for path in c_files(files, "broker/js"):
+        code = without_comments(text_of(path))
+        for match in re.finditer(r"\bstruct conn\b|\bsender_conn\b", code):
+            yield path, code.count("\n", 0, match.start()), "the engine knows a struct sender, and no connection"
 
 
 def check_cmd_order(files: list[str]) -> Iterator[Finding]:

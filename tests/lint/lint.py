@@ -172,6 +172,7 @@ def check_log_codes(files):
 
 CHECKS = [check_includes, check_file_length, check_function_length, check_banned_calls, check_words, check_readmes,
           check_dead_sources, check_prefixes, check_log_codes, layout.check_engine_order, layout.check_call_order,
+          layout.check_broker_order, layout.check_auth_order, layout.check_engine_knows_no_connection,
           layout.check_cmd_order, layout.check_log_is_independent, layout.check_folder_size, layout.check_header_size,
           layout.check_plain_warnings, readmes.check_readme_lists, exempt.check_exempt_list, python_imports.check_tests_are_not_imported]
 

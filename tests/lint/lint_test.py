@@ -115,6 +115,9 @@ def test_the_exempt_list_only_shrinks(repository):
         ("layout.check_engine_order", "broker/js", "broker/js/api"),
         ("layout.check_engine_order", "broker/js/consumer", "broker/js/stream"),
         ("layout.check_engine_order", "broker/js/api", "broker/js/codec"),
+        ("layout.check_broker_order", "broker", "broker/monitor"),
+        ("layout.check_broker_order", "broker/leaf", "broker/js/api"),
+        ("layout.check_auth_order", "broker/auth/callout", "broker/auth"),
         ("layout.check_log_is_independent", "raft", "raft/log"),
     ],
 )
@@ -151,6 +154,12 @@ def test_calls_run_one_way_between_ordered_folders(repository, upper, lower):
     assert repository.findings("layout.check_call_order") == []
     repository.write({f"{lower}/down.c": "void down(void) { up(); }\n"})
     assert repository.findings("layout.check_call_order") == [f"{lower}/down.c:1: {lower} may not use up of {upper}"]
+
+
+def test_the_engine_and_the_connections_do_not_know_each_other(repository):
+    repository.write({"broker/js/a.h": "struct conn;\n", "broker/client/b.c": '#include "broker/js/a.h"\n'})
+    assert len(repository.findings("layout.check_broker_order")) == 1
+    assert len(repository.findings("layout.check_engine_knows_no_connection")) == 1
 
 
 def test_a_folder_has_at_most_22_sources(repository):

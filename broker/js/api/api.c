@@ -32,7 +32,7 @@ static const struct api_endpoint api_endpoints[] = {
     {"STREAM.DELETE.*",              API_STREAM | API_BODY_NONE | API_TIMELY, "stream_delete_response",           api_stream_delete},
     {"STREAM.PURGE.*",               API_STREAM | API_COMPLETE | API_TIMELY,                "stream_purge_response",             api_stream_purge},
     {"STREAM.RESUME.*",              API_BODY_NONE | API_TIMELY,             "stream_resume_response",            api_stream_resume},
-    {"STREAM.SNAPSHOT.*",            API_STREAM | API_COMPLETE | API_BODY_REQUIRED | API_CLIENT, "stream_snapshot_response",          api_stream_snapshot},
+    {"STREAM.SNAPSHOT.*",            API_STREAM | API_COMPLETE | API_BODY_REQUIRED | API_CLIENT | API_RIGHTS, "stream_snapshot_response", api_stream_snapshot},
     {"STREAM.RESTORE.*",             API_BODY_REQUIRED | API_CLIENT | API_RIGHTS, "stream_restore_response",           api_stream_restore},
     {"STREAM.MSG.GET.*",             API_STREAM | API_COMPLETE | API_BODY_REQUIRED | API_NO_AUDIT, "stream_msg_get_response",           api_message_get},
     {"STREAM.MSG.DELETE.*",          API_STREAM | API_COMPLETE | API_BODY_REQUIRED | API_TIMELY, "stream_msg_delete_response",   api_message_delete},

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/account/permissions.h"
+#include "broker/core/denied_store.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/api_limits.h"
 #include "broker/js/api/api_prepare.h"
@@ -164,7 +165,7 @@ metadata_admit(const struct api_call *c, const struct consumer_config *to, struc
         return setting_keys_check(SETTING_OF_CONSUMER, to, error);
     return fields_fail(error, JS_CONSUMER_INVALID_POLICY,
                        "metadata key " METADATA_DEAD_LETTER " needs the permission to publish to "
-                       "its subject, for a client of this account and node");
+                       "its subject, for a client of this account");
 }
 
 static int consumer_propose(struct api_call *c,
@@ -303,6 +304,9 @@ consumer_decode(struct api_call *c, const struct consumer_body *b, struct consum
     if (config->sourcing) code = sourcing_prepare(c, config);
     if (code != 0) return code;
     consumer_keep_durable(c, b, config);
+    if (denied_store(c->engine->o.router, c->account->account, c->rights, c->engine->o.domain,
+                     config->deliver_subject))
+        return JS_CONSUMER_INVALID_DELIVER_SUBJECT;
     bool asks_pending = config->max_ack_pending != 0;
     if (consumer_config_complete(config, &c->stream->config, &error) == 0 &&
         consumer_config_admit(config, &error) == 0 && metadata_admit(c, config, &error) == 0)

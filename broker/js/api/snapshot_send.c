@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "broker/account/subject.h"
+#include "broker/core/denied_store.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/snapshot_copies.h"
@@ -404,7 +405,9 @@ int api_stream_snapshot(struct api_call *c)
     struct snapshot_body b = {0};
     if (!API_DECODE(c, snapshot_body, snapshot_fields, &b)) return JS_INVALID_JSON;
     if (b.deliver_subject.bytes == 0 || b.deliver_subject.bytes > LIMIT_SUBJECT_BYTES ||
-        !subject_valid_literal(b.deliver_subject))
+        !subject_valid_literal(b.deliver_subject) ||
+        denied_store(c->engine->o.router, c->account->account, c->rights, c->engine->o.domain,
+                     b.deliver_subject))
         return JS_SNAPSHOT_DELIVER_SUBJECT_INVALID;
     if (c->account->snapshots >= JS_TRANSFERS_MAX) return JS_INSUFFICIENT_RESOURCES;
     struct snapshot *s = snapshot_new(c, &b);

@@ -126,7 +126,8 @@ static void held_route(struct engine *e, const struct held *h)
         taken = router_publish_engine(e->o.router, m);
     }
     e->hold->releasing = false;
-    if (!taken) engine_nobody_say(e, m->account, m->reply, m->subject);
+    bool silent = m->from != NULL && m->from->kind == SENDER_CLIENT && !m->from->no_responders;
+    if (!taken && !silent) engine_nobody_say(e, m->account, m->reply, m->subject);
 }
 
 static void queue_release(struct hold_queue *q)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "broker/core/sender.h"
+#include "broker/js/stream/publish_headers.h"
 #include "broker/js/stream/schedule.h"
 #include "broker/account/subject.h"
 #include "broker/js/codec/cron.h"

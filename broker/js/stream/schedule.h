@@ -2,7 +2,8 @@
 #pragma once
 
 #include "broker/js/common/js.h"
-#include "broker/js/stream/publish_headers.h"
+
+struct publish_headers;
 
 /* What the message's headers about schedules ask for; 0: fine. */
 int schedule_refused(struct js_stream *js, const struct message *m, struct publish_headers *h);

@@ -95,6 +95,17 @@ def test_a_stream_republishes_only_where_its_creator_is_not_denied(path):
     fails(10052, client.api, "STREAM.RESTORE.R", {"config": config, "state": {}})
 
 
+def test_the_server_s_answers_write_no_denied_key(path):
+    path.env.only_gannet()
+    client, owner = prepared(path, permissions='publish { deny: ["$KV.b.secret", "deliver.>"] }')
+    client.pub("$JS.API.STREAM.INFO.T", reply="$KV.b.secret")
+    assert consumer(client, "T", "plain", deliver_subject="deliver.a")
+    if not path.differs("unknown-rights"):
+        fails(10112, consumer, client, "T", "c", deliver_subject="$KV.b.secret")
+        fails(10015, client.api, "STREAM.SNAPSHOT.T", {"deliver_subject": "$KV.b.secret"})
+        assert messages(owner) == 0
+
+
 def test_a_reload_takes_a_right_away(path):
     client, owner = prepared(path)
     assert client.js_pub("s.secret")["seq"] == 1

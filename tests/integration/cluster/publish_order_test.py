@@ -23,7 +23,7 @@ def publish_until_answered(client, subject):
 @pytest.mark.parametrize("replaces", [False, True], ids=["new", "replaced"])
 def test_a_lagging_follower_keeps_the_order_of_the_first_publishes(env, replaces):
     leader, _, slow = monitoring.start(monitoring.cluster(env))
-    creator, client = leader.client(), slow.client()
+    creator, client = leader.client(), slow.client(no_responders=replaces)
     make(creator, "LOAD", ["load"])
     for name in "ABC":
         if replaces:

@@ -5,6 +5,7 @@ import pytest
 import certs
 import fronts
 import leaves
+import natsraw
 from js_helpers import make
 from servers import eventually, free_port
 
@@ -41,6 +42,32 @@ def test_a_deny_of_a_front_s_own_user_covers_both_spellings(env, denied):
         client.pub(subject)
     assert client.js_pub("s")["seq"] == 1 and len(client.errors) == 2
     assert owner.api("STREAM.NAMES")["streams"] == ["S"]
+
+
+def test_a_front_s_own_user_schedules_nothing_that_it_is_denied(env):
+    user = '{user: u, password: p, permissions { publish { deny: "$KV.b.secret" } } }'
+    _, front = hub_and_front(env, front_more=f"authorization {{ users: [{user}] }}")
+    client = front.login("u")
+
+    def plan(target):
+        return client.js_pub("s", headers={"Nats-Schedule": "@every 1h", "Nats-Schedule-Target": target})
+
+    with pytest.raises(natsraw.NoResponders):
+        plan("$KV.b.secret")
+    assert plan("$KV.b.open")["seq"] == 1
+
+
+def test_a_reload_closes_a_link_with_too_many_subscriptions(env):
+    port = free_port()
+    text = leaves.listens(port) + "accounts { A { users: [{user: u, password: p}], limits { max_subs: 100 } } }"
+    hub = leaves.start(env, "hub", text)
+    edge = leaves.start(env, "edge", leaves.dials(port, login="u:p") + "jetstream { store_dir: STORE }")
+    client = edge.client()
+    for number in range(50):
+        client.sub(f"s.{number}")
+    leaves.reach(hub.login("u"), client)
+    hub.reload(text.replace("100", "40"))
+    hub.wait_log("aximum")
 
 
 OWN_USER = "authorization { user: edge, password: p }"

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "broker/core/sender.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/stream/pressure.h"
 
 static uint64_t queued;
@@ -25,6 +26,12 @@ uint64_t propose_window(const struct group *g)
 {
     (void)g;
     return window;
+}
+
+void engine_read_note_write(struct engine *e, const struct sender *from)
+{
+    (void)e;
+    (void)from;
 }
 
 static void on_pressure(void *ctx, bool hold)
