@@ -106,7 +106,7 @@ def test_the_debug_port_shows_nothing_without_its_token(env, page):
     page.type("#token", "s3cret" + ENTER)
     page.wait_text("#registries", "com.owncloud.web.proxy")
     assert len(page.texts("#registries tbody tr")) == 2
-    assert page.texts("#endpoints a") == ["leafz", "statusz", "metrics"]
+    assert page.texts("#endpoints a") == ["leafz", "statusz", "policyz", "metrics"]
 
 
 def test_both_sides_show_a_front_and_its_links(env, page):
@@ -128,3 +128,13 @@ def test_both_sides_show_a_front_and_its_links(env, page):
         page.wait_text("#fronts-count", "1 in the cluster")
         page.open(serving.url + "/")
         page.wait_text("#fronts", "f1")
+
+
+def test_the_page_shows_policies_and_suggests_the_profile(env, page):
+    rule = '{ name: "<b>keep</b>", stream: main-queue, set { max_age: 720h } }'
+    node = ocis_node(env, GANNET_POLICIES=rule).start().wait_jetstream()
+    monitoring.stream(node.client(), "main-queue")
+    page.open(node.url + "/")
+    page.wait_text("#streams", "max_age 720h (<b>keep</b>)")
+    page.wait_text("#policies", "max_age 720h")
+    page.wait_text("#suggestions", "GANNET_PROFILE=ocis")
