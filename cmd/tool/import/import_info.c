@@ -44,6 +44,7 @@ static const struct json_in_field info_rows[] = {
     JSON_IN(import_info, name, TEXT),
     JSON_IN(import_info, config, RAW),
     JSON_IN(import_info, created, TIME),
+    JSON_IN(import_info, ts, TIME),
     JSON_IN(import_info, cluster, OBJECT, .table = &cluster_table),
     JSON_IN(import_info, state, OBJECT, .table = &js_answer_state_table),
     JSON_IN(import_info, delivered, OBJECT, .table = &position_table),

@@ -17,7 +17,7 @@ struct import_info {
     struct text name; /* Ends in NUL. Empty if it is not a valid name. */
     bool known;       /* Its leader has answered. Otherwise only the name is reliable. */
     struct text config;
-    int64_t created;
+    int64_t created, ts; /* ts: the server's time at its answer; 0 if it gives none. */
     struct import_cluster *cluster;
     /* Members of a stream. */
     struct js_answer_state *state;

@@ -14,6 +14,7 @@
 #include "broker/js/codec/ack_subject.h"
 #include "store/base/codec/header.h"
 #include "store/base/err.h"
+#include "store/base/levels.h"
 #include "store/state/stream/backup.h"
 
 #define READER_SID_FIRST 100 /* Each reader has its own, so that late deliveries are ignored. */
@@ -30,6 +31,18 @@ struct reader_run {
     uint64_t sid;
 };
 
+/* The source deletes a schedule for one time when it fires. So one that is overdue was cancelled,
+ * by a message that may be deleted by now. */
+static bool lapsed(const struct import_messages *m, const struct store_msg *msg)
+{
+    struct text pattern = header_find(msg->header, "Nats-Schedule");
+    int64_t due_ns = 0;
+    if (!text_equal(text_cut(&pattern, ' '), TEXT("@at")) || !json_in_time(pattern, &due_ns))
+        return false;
+    if (due_ns < msg->time_ns) due_ns = msg->time_ns;
+    return m->source_now_ns > 0 && due_ns < m->source_now_ns - (int64_t)NS_PER_S;
+}
+
 static int put_message(struct import_messages *m, struct store_msg *msg)
 {
     /* Clocks of the source may have gone back; times of a stream don't. */
@@ -42,7 +55,8 @@ static int put_message(struct import_messages *m, struct store_msg *msg)
         m->take(m, msg);
         return 0;
     }
-    backup_put_message(&m->restore->out, msg);
+    bool silenced = m->restore->level >= LEVEL_RESTORE_CANCELLED && lapsed(m, msg);
+    (silenced ? backup_put_lapsed : backup_put_message)(&m->restore->out, msg);
     return restore_client_flush(m->restore) == 0 ? 0 : E_CANCELED;
 }
 
@@ -168,6 +182,7 @@ int import_messages_copy(struct import_messages *m, const struct import_info *st
     int credit = stream->work_queue || m->no_reader ? 0 : READER_CREDIT;
     int rc = 0;
     m->progress.total = state->bytes;
+    m->source_now_ns = stream->ts;
     while (rc == 0 && state->messages != 0 && m->last < state->last_seq) {
         if (credit > 0) rc = read_some(m, stream, &credit);
         if (rc == 0 && m->last < state->last_seq) rc = get_one(m, stream);

@@ -18,6 +18,7 @@ struct import_messages {
     stream_seq last; /* The last sequence that the target has. */
     uint64_t count;  /* Messages copied. */
     int64_t time_ns; /* The time of the last one. */
+    int64_t source_now_ns;
     unsigned readers;
 };
 

@@ -111,7 +111,7 @@ static void restore_firing(struct stream *s, const struct store_msg *m)
         apply_schedule_protect(s, m->subject);
 }
 
-static int restore_message(struct apply *a, struct stream *s, struct reader r)
+static int store_message(struct apply *a, struct stream *s, struct reader r, bool may_fire)
 {
     struct store_msg m;
     struct store_counts counts = stream_counts(s);
@@ -127,12 +127,23 @@ static int restore_message(struct apply *a, struct stream *s, struct reader r)
     store_skip_to(s->store, m.seq - 1);
     apply_publish_store(s, &m, a->payload, ttl_ns);
     if (state_level(a->state) >= LEVEL_RESTORE_ALL) restore_headers(s, &m);
-    if (s->config.allow_msg_schedules && header_find(m.header, "Nats-Schedule").bytes != 0 &&
+    if (may_fire && s->config.allow_msg_schedules &&
+        header_find(m.header, "Nats-Schedule").bytes != 0 &&
         !dead_letters_is(a->state, m.header))
         apply_schedule_add(s, m.seq, SCHEDULE_UNKNOWN);
     if (s->config.max_msgs_per_subject > 0) apply_publish_enforce_subject(s, m.subject);
     a->result.count++;
     return 0;
+}
+
+static int restore_message(struct apply *a, struct stream *s, struct reader r)
+{
+    return store_message(a, s, r, true);
+}
+
+static int restore_lapsed(struct apply *a, struct stream *s, struct reader r)
+{
+    return store_message(a, s, r, false);
 }
 
 static int restore_consumer(struct apply *a, struct stream *s, struct reader r)
@@ -269,6 +280,7 @@ static int (*const restore_record[])(struct apply *a, struct stream *s, struct r
     [BACKUP_END] = restore_end,           [BACKUP_STREAM] = restore_stream,
     [BACKUP_IDS] = restore_ids,           [BACKUP_GONE] = restore_gone,
     [BACKUP_PENDING] = restore_pending,   [BACKUP_HISTORIES] = restore_histories,
+    [BACKUP_LAPSED] = restore_lapsed,
 };
 
 static void restore_records(struct apply *a, struct stream *s, struct text records)

@@ -125,6 +125,13 @@ void backup_put_histories(struct writer *w, const struct stream *s)
     writer_close32(w, at);
 }
 
+void backup_put_lapsed(struct writer *w, const struct store_msg *m)
+{
+    size_t at = begin(w, BACKUP_LAPSED);
+    wire_put(w, entry_message_fields, m);
+    writer_close32(w, at);
+}
+
 void backup_put_gone(struct writer *w, stream_seq first, const int64_t *seqs, size_t count)
 {
     size_t done = 0;
@@ -220,7 +227,7 @@ int backup_record(struct text t, size_t *bytes, uint8_t *kind)
     if (t.bytes < BACKUP_RECORD_BYTES) return 0;
     *kind = reader_u8(&r);
     uint32_t length = reader_u32(&r);
-    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_HISTORIES || length > BACKUP_BODY_BYTES_MAX)
+    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_LAPSED || length > BACKUP_BODY_BYTES_MAX)
         return E_MALFORMED;
     if (reader_left(&r) >= length) *bytes = BACKUP_RECORD_BYTES + length;
     return 0;

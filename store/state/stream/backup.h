@@ -15,6 +15,7 @@
  *   pending   text16 name of a restored consumer, then more of its pending messages: varint sseq,
  *             cseq, first_cseq and deliveries, i64 time, i64 delay
  * From LEVEL_SOURCE_HISTORY on, a stream record whose time is 0 only adds positions, and:
+ *   lapsed    as message, for a schedule that must not fire
  *   histories for positions of the stream record: u64 identity and a history (source_history.h)
  *
  * The stream's config is sent apart. Records are a client's bytes: they pass through the log as
@@ -44,6 +45,7 @@ enum backup_kind {
     BACKUP_GONE,
     BACKUP_PENDING,
     BACKUP_HISTORIES,
+    BACKUP_LAPSED,
 };
 
 void backup_put_head(struct writer *w);
@@ -63,6 +65,7 @@ void backup_put_stream(struct writer *w, const struct stream *s);
 void backup_put_histories(struct writer *w, const struct stream *s);
 /* Writes a stream record with the time of creation, and pairs of a source's identity and position. */
 void backup_put_positions(struct writer *w, int64_t created_ns, struct text pairs);
+void backup_put_lapsed(struct writer *w, const struct store_msg *m);
 void backup_put_gone(struct writer *w, stream_seq first, const int64_t *seqs, size_t count);
 /* Writes the removals that the stream has acknowledged but not completed (bulk.h). */
 void backup_removals(const struct stream *s, struct writer *w);

@@ -117,3 +117,29 @@ def test_a_stream_keeps_its_identity_and_an_emptied_copy_its_position(env):
     servers.eventually(lambda: client.api("STREAM.INFO.ALL")["state"]["messages"], 20, "the next copy")
     assert client.api("STREAM.INFO.ALL")["state"]["last_seq"] == 6
     assert client.api("STREAM.INFO.LOG")["created"] == created
+
+
+def test_a_schedule_that_the_source_has_cancelled_does_not_fire(env):
+    """The message that cancelled it is deleted, so only the time tells."""
+    old, new = env.server(name="old", binary=env.nats_server()).wait_jetstream(), env.server(name="new")
+    client, due = old.client(), int(time.time()) + 4
+
+    def schedule(subject, at):
+        pattern = time.strftime("@at %Y-%m-%dT%H:%M:%SZ", time.gmtime(at))
+        client.js_pub(subject, "x", headers={"Nats-Schedule": pattern, "Nats-Schedule-Target": subject + "-fired"})
+
+    def subjects():
+        return set(client.api("STREAM.INFO.S", {"subjects_filter": ">"})["state"]["subjects"])
+
+    client.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s.*"], "allow_msg_schedules": True})
+    schedule("s.cancelled", due)
+    client.api("STREAM.MSG.DELETE.S", {"seq": client.js_pub("s.cancelled", "x")["seq"]})
+    schedule("s.clock", due + 2)
+    servers.eventually(lambda: "s.clock-fired" in subjects(), 30, "the later schedule")
+    before = subjects()
+    told, _ = (copy := begin(env, old.port, new)).communicate(timeout=60)
+    assert copy.returncode == 0, told
+    client = new.client()
+    schedule("s.last", due)
+    servers.eventually(lambda: "s.last-fired" in subjects(), 30, "a schedule at the target")
+    assert subjects() == {*before, "s.last-fired"}
