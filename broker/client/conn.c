@@ -436,14 +436,14 @@ static void conn_ping(struct conn *c)
     /* A client that sends is alive without a PONG. It is pinged all the same, because a proxy may
      * close a connection that is silent in one direction. */
     if (now.ns - c->last.ns < conn_ping_interval_ns(c)) {
-        c->pings_out = 0;
-    } else if (c->pings_out >= (c->kind != NULL ? o->leaf.ping_max : o->ping_max)) {
+        c->pings.unanswered = 0;
+    } else if (c->pings.unanswered >= (c->kind != NULL ? o->leaf.ping_max : o->ping_max)) {
         c->listener->stats.stale_conns += c->kind == NULL;
         conn_end(c, PROTO_STALE, CLOSE_STALE);
         return;
     }
-    c->pings_out++;
-    c->ping_sent = now;
+    c->pings.unanswered++;
+    c->pings.sent = now;
     conn_send(c, TEXT("PING\r\n"));
     conn_timer_start(c, conn_ping_interval_ns(c));
 }
@@ -499,7 +499,7 @@ static struct conn *conn_new(struct listener *l, struct sock *s, const struct co
     c->timer.cb = conn_timer_due;
     c->deadline.cb = conn_deadline_due;
     c->stall.cb = conn_stall_due;
-    c->rate.cb = shares_limit_due;
+    c->share.rate.cb = shares_limit_due;
     c->expiry.cb = conn_login_expired;
     c->identity.max_subs = -1;
     if (auth_signs(l->auth)) auth_nonce(l->auth, c->nonce);

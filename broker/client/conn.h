@@ -53,6 +53,17 @@ struct conn_kind {
     void (*freed)(struct conn *c);
 };
 
+/* The first byte of a connection to a port with TLS shows whether it speaks TLS (conn_tls.c). */
+struct conn_peek {
+    bool active;
+    uint8_t byte;
+};
+
+struct conn_pings {
+    struct mono sent; /* The time of the last one. */
+    uint32_t unanswered;
+};
+
 struct conn {
     struct listener *listener;
     const struct conn_kind *kind; /* NULL: a client. */
@@ -62,28 +73,24 @@ struct conn {
     enum conn_state state;
     enum close_reason reason;
     uint64_t cid;
-    struct list_node in_listener, in_flush, in_held, in_input, in_shedding;
+    struct list_node in_listener, in_flush, in_input, in_shedding;
     /* in */
     struct slice rest; /* incomplete bytes; its chunk's end is the capacity */
     size_t need;       /* bytes that make it worth parsing again */
     struct conn_ahead ahead;
     struct conn_buffers buffers;
+    struct conn_share share;
     struct parser_limits limits;
     unsigned paused; /* A mask of enum conn_pause. */
     struct text parsed; /* from the operation that is being done on; NULL: none is */
     bool stalled; /* it filled somebody's queue in this turn */
     node_id full; /* that of a peer, which must get emptier before it is read on; 0: none */
-    uint64_t crowd_round, crowd_bytes; /* What it added in that round of shares.h. */
-    size_t logged_bytes;               /* Of its last message for the log. */
-    struct mono slowed;                /* A leaf link: the hub reads it slowly until then. */
-    uint64_t slowed_link;              /* The cid of the link in shares_wait_for, or 0. */
     /* out */
     struct outq out;
     bool blocked;                /* the kernel took less than all; drained will tell */
     struct wheel_entry deadline; /* of a blocked write, and of the last words */
     struct wheel_entry timer;    /* login, then pings */
     struct wheel_entry stall;    /* until a publisher that is too fast goes on */
-    struct wheel_entry rate;     /* The end of CONN_PAUSE_RATE. */
     struct wheel_entry expiry;   /* of its credentials */
     /* who */
     struct account *account; /* NULL: not known yet */
@@ -105,8 +112,7 @@ struct conn {
     struct tls_conf *tls; /* of its port; NULL: none */
     const char *tls_version, *tls_cipher; /* NULL: it isn't encrypted */
     bool tls_first;                       /* encrypted before INFO */
-    bool tls_peeking;                     /* TLS: its first byte tells what it speaks */
-    uint8_t tls_byte;                     /* that byte */
+    struct conn_peek peek;
     bool websocket;
     struct conn_cookies *cookies; /* NULL: none */
     char address[64];                   /* host:port */
@@ -119,10 +125,10 @@ struct conn {
     /* numbers */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
     int64_t start_wall_ns;
-    struct mono start, last, ping_sent;
+    struct mono start, last;
     struct mono active; /* The last message in or out, SUB or UNSUB. Pings do not count. */
     uint64_t rtt_ns;
-    uint32_t pings_out;
+    struct conn_pings pings;
 };
 
 /* Takes over the socket and sends INFO. */

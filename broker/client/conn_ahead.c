@@ -7,7 +7,7 @@
 
 bool conn_ahead_wanted(const struct conn *c)
 {
-    bool slowed = (c->paused & CONN_PAUSE_RATE) != 0 && c->slowed_link == 0;
+    bool slowed = (c->paused & CONN_PAUSE_RATE) != 0 && c->share.slowed_link == 0;
     return c->ahead.queue.bytes != 0 || (slowed && c->kind == NULL && c->state == CONN_OPEN);
 }
 

@@ -30,7 +30,7 @@ conn_channel_new(struct conn *link, struct sock *s, const struct conn_channel_he
     c->start = c->last = c->active = env_mono(l->o.env);
     c->start_wall_ns = env_wall_ns(l->o.env);
     c->stall.cb = conn_stall_due;
-    c->rate.cb = shares_limit_due;
+    c->share.rate.cb = shares_limit_due;
     list_init(&c->subs);
     map_init(&c->by_sid, env_random(l->o.env), conn_sub_sid);
     map_put_u64(&l->channels, c->cid, c);

@@ -249,8 +249,8 @@ void conn_resume(struct conn *c, enum conn_pause reason)
 void conn_drop_input(struct conn *c)
 {
     wheel_stop(&c->stall);
-    wheel_stop(&c->rate);
-    list_remove(&c->in_held);
+    wheel_stop(&c->share.rate);
+    list_remove(&c->share.in_held);
     list_remove(&c->in_input);
     outq_free(&c->ahead.queue);
     c->paused = 0;

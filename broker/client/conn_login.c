@@ -414,7 +414,7 @@ static bool conn_identity_again(struct conn *c, struct auth_identity *who)
 void conn_login_again(struct conn *c)
 {
     /* A rate limit may have been raised. */
-    if (wheel_pending(&c->rate)) wheel_start_in(c->listener->wheel, &c->rate, 0);
+    if (wheel_pending(&c->share.rate)) wheel_start_in(c->listener->wheel, &c->share.rate, 0);
     struct auth_identity who;
     if (c->state >= CONN_ENDING || c->state == CONN_TLS || c->dialled) return;
     if (c->denied) { /* its user's name is only what it claimed last */

@@ -34,11 +34,11 @@ static void op_ping(struct conn *c)
 
 static void op_pong(struct conn *c)
 {
-    if (c->pings_out != 0) {
+    if (c->pings.unanswered != 0) {
         struct mono now = env_mono(c->listener->o.env);
-        c->rtt_ns = now.ns > c->ping_sent.ns ? now.ns - c->ping_sent.ns : 1;
+        c->rtt_ns = now.ns > c->pings.sent.ns ? now.ns - c->pings.sent.ns : 1;
     }
-    c->pings_out = 0;
+    c->pings.unanswered = 0;
 }
 
 void conn_op(struct conn *c, const struct parser_op *op, struct slice owner)

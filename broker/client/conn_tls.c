@@ -47,7 +47,7 @@ static void tls_start(struct conn *c, const uint8_t *first)
         .ready = on_ready,
     };
     CONN_LOG(DBG, c, "Starting TLS client connection handshake");
-    c->tls_peeking = false;
+    c->peek.active = false;
     conn_take(c, sock_tls_new(c->sock, &o));
 }
 
@@ -55,7 +55,7 @@ static void tls_start(struct conn *c, const uint8_t *first)
 static void tls_plain(struct conn *c)
 {
     conn_take(c, c->sock);
-    c->tls_peeking = false;
+    c->peek.active = false;
     conn_move(c, CONN_NEW);
     conn_begin(c);
 }
@@ -65,14 +65,14 @@ static void tls_plain(struct conn *c)
 static void *peek_room(struct sock *s, size_t *bytes)
 {
     struct conn *c = s->owner;
-    *bytes = sizeof c->tls_byte;
-    return &c->tls_byte;
+    *bytes = sizeof c->peek.byte;
+    return &c->peek.byte;
 }
 
 static void peek_data(struct sock *s, size_t bytes)
 {
     struct conn *c = s->owner;
-    const uint8_t byte = c->tls_byte;
+    const uint8_t byte = c->peek.byte;
     (void)bytes;
     if (c->state != CONN_TLS) return;
     c->last = env_mono(c->listener->o.env);
@@ -88,7 +88,7 @@ static void tls_peek(struct conn *c, uint64_t wait_ns)
 {
     static const struct sock_events events = {
         .data = peek_data, .room = peek_room, .drained = conn_drained, .closed = conn_closed};
-    c->tls_peeking = true;
+    c->peek.active = true;
     c->sock->events = &events;
     conn_timer_start(c, wait_ns);
 }
@@ -130,7 +130,7 @@ void conn_tls_begin(struct conn *c)
 
 void conn_tls_due(struct conn *c)
 {
-    if (!c->tls_peeking) return;
+    if (!c->peek.active) return;
     if (c->tls_first) {
         tls_greet(c);
     } else {
@@ -140,7 +140,7 @@ void conn_tls_due(struct conn *c)
 
 enum close_reason conn_tls_failed(struct conn *c, struct sock *s, int rc)
 {
-    if (c->tls_peeking) return rc == 0 ? CLOSE_CLIENT_CLOSED : CLOSE_READ_ERROR;
+    if (c->peek.active) return rc == 0 ? CLOSE_CLIENT_CLOSED : CLOSE_READ_ERROR;
     if (rc == E_AGAIN)
         conn_complain(c, "TLS handshake timeout");
     else

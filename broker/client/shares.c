@@ -26,7 +26,7 @@ enum { HELD_QUIET, HELD_BUSY, HELD_KINDS };
 struct share {
     struct bucket msgs, bytes;
     struct list_node waiting;
-    struct list held[HELD_KINDS]; /* conn.in_held */
+    struct list held[HELD_KINDS]; /* conn_share.in_held */
     uint64_t logged;              /* Bytes. An idle account's count follows the highest. */
     uint64_t crowd_round, crowd_bytes;
     char name[];
@@ -72,9 +72,10 @@ void shares_hold(struct conn *c)
     struct listener *l = c->listener;
     struct share *s = share_of_account(c);
     c->paused |= CONN_PAUSE_HELD;
-    if (list_linked(&c->in_held)) return;
+    if (list_linked(&c->share.in_held)) return;
     c->account->log_holds++;
-    list_push_back(&s->held[c->crowd_bytes > CROWD_BYTES ? HELD_BUSY : HELD_QUIET], &c->in_held);
+    list_push_back(&s->held[c->share.crowd_bytes > CROWD_BYTES ? HELD_BUSY : HELD_QUIET],
+                   &c->share.in_held);
     if (!list_linked(&s->waiting)) list_push_back(&l->shares.waiting, &s->waiting);
     if (!wheel_pending(&l->shares.timer)) wheel_start_in(l->wheel, &l->shares.timer, NS_PER_MS);
 }
@@ -94,12 +95,12 @@ void shares_logged(struct conn *c, size_t bytes, uint64_t window, bool crowded)
     s->logged += bytes;
     if (s->logged > all->most) all->most = s->logged;
     all->crowded = crowded;
-    c->logged_bytes = bytes;
+    c->share.logged_bytes = bytes;
     if (!crowded) return;
-    c->crowd_bytes = bytes + (c->crowd_round == all->round ? c->crowd_bytes : 0);
+    c->share.crowd_bytes = bytes + (c->share.crowd_round == all->round ? c->share.crowd_bytes : 0);
     s->crowd_bytes = bytes + (s->crowd_round == all->round ? s->crowd_bytes : 0);
-    c->crowd_round = s->crowd_round = all->round;
-    bool busy = c->crowd_bytes > CROWD_BYTES || s->crowd_bytes > CROWD_ACCOUNT_BYTES;
+    c->share.crowd_round = s->crowd_round = all->round;
+    bool busy = c->share.crowd_bytes > CROWD_BYTES || s->crowd_bytes > CROWD_ACCOUNT_BYTES;
     if (busy && !is_behind(all, s) && c->state < CONN_ENDING) shares_hold(c);
 }
 
@@ -132,8 +133,8 @@ static void resume_some(struct wheel_entry *timer)
             return;
         }
         struct list *held = &s->held[quiet ? HELD_QUIET : HELD_BUSY];
-        struct conn *c = CONTAINER_OF(list_pop_front(held), struct conn, in_held);
-        bytes += c->logged_bytes + 1;
+        struct conn *c = CONTAINER_OF(list_pop_front(held), struct conn, share.in_held);
+        bytes += c->share.logged_bytes + 1;
         conn_resume(c, CONN_PAUSE_HELD);
     }
 }
@@ -190,32 +191,33 @@ void shares_limit(struct conn *c, size_t bytes)
     struct mono *slowed_until = &c->sender->login->slowed_until;
     if (slowed_until->ns < until_ns) slowed_until->ns = until_ns;
     c->paused |= CONN_PAUSE_RATE;
-    wheel_start(c->listener->wheel, &c->rate, (struct mono){until_ns});
+    wheel_start(c->listener->wheel, &c->share.rate, (struct mono){until_ns});
 }
 
 bool shares_is_slowed(const struct conn *link)
 {
-    return link->slowed.ns != 0 && link->dialled && link->state < CONN_ENDING &&
-           env_mono(link->listener->o.env).ns < link->slowed.ns;
+    return link->share.slowed.ns != 0 && link->dialled && link->state < CONN_ENDING &&
+           env_mono(link->listener->o.env).ns < link->share.slowed.ns;
 }
 
 void shares_wait_for(struct conn *c, const struct conn *link)
 {
     if (link->out.bytes <= c->listener->o.broker->max_pending / LINK_QUEUE_PARTS) return;
     if (!shares_is_slowed(link) || c->state >= CONN_ENDING) return;
-    c->slowed_link = link->cid;
+    c->share.slowed_link = link->cid;
     c->paused |= CONN_PAUSE_RATE;
-    if (!wheel_pending(&c->rate)) wheel_start_in(c->listener->wheel, &c->rate, LINK_POLL_NS);
+    if (!wheel_pending(&c->share.rate))
+        wheel_start_in(c->listener->wheel, &c->share.rate, LINK_POLL_NS);
 }
 
 void shares_limit_due(struct wheel_entry *e)
 {
-    struct conn *c = CONTAINER_OF(e, struct conn, rate);
+    struct conn *c = CONTAINER_OF(e, struct conn, share.rate);
     const struct conn *link =
-        c->slowed_link == 0 ? NULL : map_get_u64(&c->listener->by_cid, c->slowed_link);
-    c->slowed_link = 0;
+        c->share.slowed_link == 0 ? NULL : map_get_u64(&c->listener->by_cid, c->share.slowed_link);
+    c->share.slowed_link = 0;
     if (link != NULL) shares_wait_for(c, link);
-    if (c->slowed_link == 0) conn_resume(c, CONN_PAUSE_RATE);
+    if (c->share.slowed_link == 0) conn_resume(c, CONN_PAUSE_RATE);
 }
 
 /* ---- life ---- */

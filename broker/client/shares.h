@@ -14,6 +14,17 @@
 struct conn;
 struct listener;
 
+/* One connection's part in the shares. */
+struct conn_share {
+    struct list_node in_held;
+    uint64_t crowd_round; /* The round in which it has added `crowd_bytes` to the queue. */
+    uint64_t crowd_bytes;
+    size_t logged_bytes;     /* The size of its last message for the log. */
+    struct wheel_entry rate; /* The end of CONN_PAUSE_RATE. */
+    struct mono slowed;      /* The time until which the hub reads this leaf link slowly. */
+    uint64_t slowed_link;    /* The cid of the link in shares_wait_for, or 0. */
+};
+
 struct shares {
     struct map accounts; /* By address. */
     struct map users;    /* By name; only those with a rate limit. */
@@ -44,5 +55,5 @@ void shares_limit(struct conn *c, size_t bytes);
 bool shares_is_slowed(const struct conn *link);
 /* Pauses a publisher for as long as the link is slowed and has a long queue. */
 void shares_wait_for(struct conn *c, const struct conn *link);
-/* The callback of conn.rate. */
+/* The callback of conn_share.rate. */
 void shares_limit_due(struct wheel_entry *e);

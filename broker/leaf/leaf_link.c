@@ -277,7 +277,7 @@ static void op_extension(struct leaf_link *link, const struct parser_op *op)
     uint64_t ms = 0;
     if (text_equal(op->queue, LEAF_SLOW)) {
         if (text_to_u64(op->body, &ms) && ms <= UINT32_MAX)
-            link->conn->slowed.ns = env_mono(link->leaf->env).ns + ms * NS_PER_MS;
+            link->conn->share.slowed.ns = env_mono(link->leaf->env).ns + ms * NS_PER_MS;
     } else if (text_equal(op->queue, LEAF_PULSE)) {
         link->pulses |= link->dialled;
     } else if (!text_equal(op->queue, ACTIVATE)) {

@@ -239,11 +239,12 @@ static void tell_slowed(struct leaf_link *link)
     if ((c->paused & (CONN_PAUSE_RATE | CONN_PAUSE_HELD)) == 0) return;
     if (link->dialled || link->hello == NULL || link->state != LEAF_ACTIVE) return;
     uint64_t now_ns = env_mono(link->leaf->env).ns;
-    uint64_t until_ns =
-        wheel_pending(&c->rate) && c->rate.due_ns > now_ns ? c->rate.due_ns : now_ns;
-    if (until_ns + SLOW_NOTICE_NS / 2 < c->slowed.ns) return;
-    c->slowed.ns = until_ns + SLOW_NOTICE_NS;
-    size_t bytes = text_put_u64(digits, (c->slowed.ns - now_ns) / NS_PER_MS);
+    uint64_t until_ns = wheel_pending(&c->share.rate) && c->share.rate.due_ns > now_ns
+                            ? c->share.rate.due_ns
+                            : now_ns;
+    if (until_ns + SLOW_NOTICE_NS / 2 < c->share.slowed.ns) return;
+    c->share.slowed.ns = until_ns + SLOW_NOTICE_NS;
+    size_t bytes = text_put_u64(digits, (c->share.slowed.ns - now_ns) / NS_PER_MS);
     leaf_send_extension(link, LEAF_SLOW, (struct text){digits, bytes});
 }
 
