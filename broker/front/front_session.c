@@ -226,7 +226,8 @@ static void check(struct env_timer *t)
     bool due = since(s, s->kept_alive) >= FRONT_KEEPALIVE_NS;
     if (due) s->kept_alive = now;
     if (due) keep_alive(s);
-    if (due || is_served(s) != s->queue.served) front_queue_serve(&s->queue, is_served(s));
+    /* Only a TURN ends a silence. A stall of this process merely extends the patience. */
+    if (s->queue.served ? !is_served(s) : due) front_queue_serve(&s->queue, false);
     if (s->used != NULL && s->no_inboxes && needs_inboxes(s)) {
         s->no_inboxes = false;
         leaf_send_extension(s->used->link, TEXT("INBOXES"), (struct text){0});
@@ -491,7 +492,7 @@ void front_session_describe(const struct front_session *s, struct json_out *j)
 {
     json_out_object(j, NULL);
     json_out_string(j, "account", s->account->name);
-    json_out_string(j, "state", s->plain ? "plain" : is_served(s) ? "served" : "waiting");
+    json_out_string(j, "state", s->plain ? "plain" : s->queue.served ? "served" : "waiting");
     if (s->obstacle != NULL) json_out_string(j, "reason", s->obstacle);
     if (s->used != NULL) json_out_string(j, "hub_node", s->used->link->name);
     json_out_u64(j, "epoch", s->epoch);

@@ -11,8 +11,8 @@
 #include "broker/monitor/status/standstill.h"
 #include "cluster/net/tls_conf.h"
 #include "store/base/array.h"
-#include "store/state/stream/dead_letters.h"
 #include "store/state/common/suspension.h"
+#include "store/state/stream/dead_letters.h"
 
 #define SECOND_NS ((int64_t)NS_PER_S)
 #define DAY_S ((int64_t)24 * 60 * 60)
@@ -86,12 +86,8 @@ static void check_conversion(struct findings *f, const char *name, uint64_t encr
     }
 }
 
-void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns)
+static void check_links(struct findings *f, const char *name, const uint64_t *figures)
 {
-    uint64_t total = figures[VITAL_DISK_BYTES];
-    uint64_t left = figures[VITAL_DISK_FREE_BYTES];
-    check_config(f, name, figures[VITAL_CONFIG]);
-    incidents_report(f, name, figures[VITAL_INCIDENTS]);
     if (figures[VITAL_FRONT_WAITS] != 0) {
         findings_add(f, CONDITION_FRONT_WAITS, "%s waits for a node of its hub.", name);
     }
@@ -99,6 +95,19 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
         findings_add(f, CONDITION_LEAF_DOWN, "%s has no link to %" PRIu64 " of its remotes.", name,
                      figures[VITAL_REMOTES_DOWN]);
     }
+    if (figures[VITAL_FRONTS_MISSING] != 0) {
+        findings_add(f, CONDITION_FRONT_MISSING, "%s misses %" PRIu64 " of its fronts.", name,
+                     figures[VITAL_FRONTS_MISSING]);
+    }
+}
+
+void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns)
+{
+    uint64_t total = figures[VITAL_DISK_BYTES];
+    uint64_t left = figures[VITAL_DISK_FREE_BYTES];
+    check_config(f, name, figures[VITAL_CONFIG]);
+    incidents_report(f, name, figures[VITAL_INCIDENTS]);
+    check_links(f, name, figures);
     if (figures[VITAL_APPLY_STALLED] != 0) {
         findings_add(f, CONDITION_APPLY_STALLED, "Apply stands still on %s.", name);
     }

@@ -282,6 +282,7 @@ static void sample_links(struct vitals *v)
     uint64_t waiting = front.remotes - front.served;
     uint64_t down = leaf_remotes_down(v->m->leaf);
     v->figures[VITAL_FRONTS] = front.fronts;
+    v->figures[VITAL_FRONTS_MISSING] = front.missing;
     v->figures[VITAL_FRONT_WAITS] = waiting;
     v->figures[VITAL_REMOTES_DOWN] = down > waiting ? down - waiting : 0;
 }

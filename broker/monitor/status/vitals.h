@@ -41,6 +41,7 @@ enum vital {
     VITAL_DEFERRED_SYNC_NS, /* Its setting deferred_sync. */
     VITAL_LONG_SYNC_NS,     /* The longest recent sync, if it took over two seconds. */
     VITAL_SAFE_MODE,        /* 1: it runs in safe mode. */
+    VITAL_FRONTS_MISSING,   /* See front_missing.h. */
     VITALS
 };
 

@@ -444,6 +444,18 @@ def test_a_watcher_that_has_moved_gets_a_gap_when_its_old_front_ends(make_hub):
     assert natsraw.ack_info(watch.next(WAIT_S))["consumer_seq"] == 0
 
 
+def test_the_hub_misses_a_killed_front_but_not_a_stopped_one(make_hub):
+    hub = make_hub()
+    node, stopped, killed = hub.nodes[0], served(hub.front("stopped")), served(hub.front("killed"))
+    stopped.stop()
+    killed.kill()
+    node.wait_log("FRONT-MISSING", 10 + WAIT_S)
+    node.wait_for(lambda found: "front_missing" in found, "the missing front")
+    assert [front["name"] for front in node.json("/leafz")["missing_fronts"]] == ["killed"]
+    killed.start()
+    node.wait_for(lambda found: "front_missing" not in found, "the front's return")
+
+
 # ---- releases ----
 
 

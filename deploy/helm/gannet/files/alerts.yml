@@ -92,6 +92,15 @@ groups:
           summary: "A node is down"
           description: "A member of the cluster, or a node that the config names or expects, is stopped or unreachable. The cluster tolerates fewer failures. `gannet doctor` and the status page give the details."
           action: "Start the node or repair its network. Remove a node that is gone for good with `nats server cluster peer-remove`."
+      - alert: GannetFrontMissing
+        expr: max by (job, namespace) (nats_gannet_condition{condition="front_missing"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A front is missing"
+          description: "A front that the cluster served is gone without a goodbye: it was killed, cut off or locked out. Its clients have no hub. The report ends when the front returns, or after five minutes. `gannet doctor` and the status page give the details."
+          action: "Find the front on the status page of the node that reports it, or under `missing_fronts` in its `/leafz`. Check the front's machine, and read its log: its login or certificate may no longer be valid."
       - alert: GannetLeafDown
         expr: max by (job, namespace) (nats_gannet_condition{condition="leaf_down"}) > 0
         for: 5m
