@@ -85,6 +85,19 @@ static struct leaf_path *choose_to_end(struct leaf_path *a, struct leaf_path *b)
     return a->accepted == keeps_dialled ? a : b;
 }
 
+/* Two remotes may name nodes of one hub, which would send each message by both links. */
+static bool repeats_a_remote(const struct leaf_link *link)
+{
+    if (link->remote == NULL || link->account[0] == '\0') return false;
+    LIST_FOREACH (const struct leaf_link, older, &link->path->account->links, in_account) {
+        if (older == link) break;
+        if (older->state == LEAF_ACTIVE && older->remote != NULL && older->remote != link->remote &&
+            older->path->site == link->path->site)
+            return true;
+    }
+    return false;
+}
+
 bool leaf_loops_admit(struct leaf_path *p, struct text subject, bool announced)
 {
     if (!text_starts(subject, TEXT(LEAF_LOOP_PREFIX))) return true;
@@ -92,6 +105,7 @@ bool leaf_loops_admit(struct leaf_path *p, struct text subject, bool announced)
         own_subject(p, announced);
         return false;
     }
+    if (announced && p->link != NULL && repeats_a_remote(p->link)) end_loop(p->link);
     const struct trie_bag *bag = subject_trie_find(&p->account->trie, subject, (struct text){0});
     for (uint32_t i = 0; announced && bag != NULL && i < bag->sub_count; i++) {
         struct leaf_path *other = bag->subs[i]->owner;

@@ -281,6 +281,8 @@ def test_origin_that_is_old_loses_a_message_or_talks_nonsense(env):
 
 
 def test_sourcing_consumer_waits_for_the_upgrade_of_all_nodes(env, release):
+    if release.level >= 5:
+        pytest.skip("that version has such consumers")
     env.only_gannet()
     nodes = env.cluster(binary=release.binary).wait_jetstream()
     create(nodes[0], "JOBS", subjects=["jobs"], retention="workqueue")

@@ -58,6 +58,18 @@ def test_a_third_server_that_closes_a_loop_does_not_cut_the_old_link(env, progra
     assert healthy["port"] in [link["port"] for link in leaves.links(hub)]
 
 
+@pytest.mark.parametrize("store", ["", "jetstream { store_dir: STORE }"], ids=["front", "leaf"])
+@pytest.mark.parametrize("program", ["gannet", "nats"])
+def test_two_remotes_for_the_nodes_of_one_hub_deliver_one_copy(env, program, store):
+    ports = servers.free_port(), servers.free_port()
+    hubs = leaves.cluster(env, "hub", [listens(port, "no_advertise: true") for port in ports], program)
+    reach(hubs[0].client(), hubs[1].client())
+    edge = start(env, "edge", f"leafnodes {{ {remotes(*ports)} }}\n{store}")
+    wait_for_loop([edge])
+    for hub in hubs:
+        assert crossing(hub.client(), edge.client().sub("order"), "order") == ["order"]
+
+
 def test_an_old_link_ends_if_no_other_server_opens_the_loop(env):
     port = servers.free_port()
     start(env, "hub", listens(port))

@@ -96,7 +96,7 @@ def test_connz_accstatz_and_varz_show_a_link(env, program):
     hub = start(env, "hub", listens(port) + "accounts { SHOP { users: [{user: shop, password: p}] } }", program)
     link = RawLeaf(port, **{"user": "shop", "pass": "p"})
     link.send("LS+ news\r\nLMSG order 3\r\nabc\r\n")
-    assert link.flush()
+    assert link.flush() and link.flush()  # A nats-server counts its input after it has answered the first PING.
     (row,) = hub.json("/connz?auth=1&subs=1&acc=SHOP&filter_subject=news")["connections"]
     shown = [row.get(key) for key in ("kind", "type", "name", "account", "in_msgs", "subscriptions_list")]
     assert shown == ["Leafnode", None, "raw", "SHOP", 1, ["news"]]
