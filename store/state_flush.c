@@ -29,6 +29,7 @@
 
 struct flush {
     struct env_job job, sync_job;
+    unsigned jobs; /* Those whose `done` is still to come, in any order. */
     struct store *store;
     struct store_at at;
     struct kv_batch *batch;
@@ -100,11 +101,6 @@ static void sync_run(struct env_job *job)
 {
     const struct store *s = CONTAINER_OF(job, struct flush, sync_job)->store;
     s->sync_log(s->ctx);
-}
-
-static void sync_done(struct env_job *job)
-{
-    (void)job; /* The worker has gone on to the flush. */
 }
 
 static void job_run(struct env_job *job)
@@ -182,7 +178,13 @@ static void job_done(struct env_job *job)
     if (f->rc != 0)
         FATAL(f->rc == E_CORRUPT ? EXIT_CORRUPT : EXIT_DISK, "state flush at %llu: %s",
               (unsigned long long)f->at.index, err_text(f->rc));
-    finish(f->store);
+    if (--f->jobs == 0) finish(f->store);
+}
+
+static void sync_done(struct env_job *job)
+{
+    struct flush *f = CONTAINER_OF(job, struct flush, sync_job);
+    if (--f->jobs == 0) finish(f->store);
 }
 
 static void put_row(struct store *s, struct flush *f, struct key key, const struct writer *w)
@@ -299,6 +301,7 @@ int store_flush(struct store *s,
     s->flushed_at = s->log_at;
     store_writer_flush_queue(s);
     f->sync_job = (struct env_job){.run = sync_run, .done = sync_done};
+    f->jobs = s->sync_log != NULL ? 2 : 1;
     if (s->sync_log != NULL) env_submit(s->env, s->worker, &f->sync_job);
     env_submit(s->env, s->worker, &f->job);
     return 0;

@@ -162,7 +162,7 @@ void sim_js_deferred_run(struct sim *s, unsigned nodes)
     w->calm = true;
     w->log_bytes_max = sim_chance(s, 700) ? KIB(256) : GIB(1); /* Small: it flushes often. */
     w->configure = configure;
-    run.deferred_ns = sim_log_uniform(s, 10 * NS_PER_MS, 5 * NS_PER_S);
+    run.deferred_ns = sim_log_uniform(s, 200 * NS_PER_MS, 30 * NS_PER_S);
     run.pause_ns = sim_log_uniform(s, 5 * NS_PER_MS, 100 * NS_PER_MS);
     sim_js_build(w);
     w->node[1].disk.sync_ns = sim_log_uniform(s, NS_PER_MS, 200 * NS_PER_MS);
