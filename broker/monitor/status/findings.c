@@ -136,6 +136,9 @@ const struct condition_row findings_conditions[CONDITIONS] = {
     [CONDITION_NO_RECENT_BACKUP] = {"no_recent_backup", WARNING, "1h", "No recent backup",
         "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake.",
         "Run `gannet backup` on a schedule."},
+    [CONDITION_BACKUP_LAGS] = {"backup_lags", WARNING, "5m", "The following backup is behind",
+        "`gannet backup --follow` has stopped or is over a minute behind, so the latest changes cannot be restored. The warning ends after a day.",
+        "Check that it runs, its output, and the free space of its folder."},
 };
 /* clang-format on */
 
