@@ -19,6 +19,7 @@
 #include "broker/js/stream/publish.h"
 #include "broker/lame_duck.h"
 #include "broker/leaf/leaf.h"
+#include "broker/loss/loss.h"
 #include "broker/monitor/http.h"
 #include "broker/monitor/monitor.h"
 #include "broker/monitor/status/vitals.h"
@@ -71,6 +72,7 @@ static void on_client(void *ctx, const struct conn *c, bool connected)
 {
     struct broker *b = ctx;
     if (b->sys != NULL) sys_client_event(b->sys, c, connected);
+    if (!connected) loss_client_closed(b->loss, c);
 }
 
 static void on_leaf_websocket(void *ctx, struct sock *s)
@@ -296,6 +298,7 @@ int broker_open(struct broker_options *o, const struct broker_parts *p, struct b
                                       .clustered = p->cluster != NULL,
                                       .disk_bad = &b->cut_off.apart};
     b->front = front_new(&front);
+    b->loss = loss_new(b->engine, b->leaf, b->front);
     imports_apply(b->imports, o->accounts);
     b->cut_off = (struct cut_off){.env = o->env,
                                   .listener = b->listener,

@@ -21,6 +21,7 @@ struct broker {
     struct listener *listener;
     struct leaf *leaf;
     struct front *front;
+    struct loss *loss;
     struct engine *engine;
     struct resolver *resolver; /* NULL: accounts come only from the config. */
     struct peers peers;

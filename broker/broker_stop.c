@@ -11,6 +11,7 @@
 #include "broker/front/front.h"
 #include "broker/js/engine.h"
 #include "broker/leaf/leaf.h"
+#include "broker/loss/loss.h"
 #include "broker/monitor/http.h"
 #include "broker/monitor/sys.h"
 
@@ -29,6 +30,8 @@ static void broker_closed(struct env_defer *d)
     void (*done)(void *) = b->close_done;
     void *ctx = b->close_ctx;
     b->tracer.router = NULL;
+    loss_free(b->loss);
+    b->loss = NULL;
     front_free(b->front);
     leaf_links_free(b->leaf);
     sys_free(b->sys);

@@ -206,7 +206,9 @@ frame_take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct 
     case ENGINE_COPIES:
         copy_take_report(e, &r);
         return;
-    default: /* of a newer version: not for us */
+    default: /* Any other kind is of a newer version. */
+        if (kind == ENGINE_FRONTS && e->fronts_reported != NULL)
+            e->fronts_reported(e->fronts_ctx, from->id, &r);
         return;
     }
 }

@@ -149,6 +149,7 @@ static void raft_rows(const struct metric_input *in, struct metric_list *out)
     GAUGE(out, "gannet_raft_outstanding_bytes", on ? propose_outstanding(g) : 0, "Bytes that this node has proposed and not yet applied.");
     COUNTER(out, "gannet_raft_reads_leased_total", reads.by_lease, "Batches of reads that this node answered under a read lease, without a round trip.");
     COUNTER(out, "gannet_raft_reads_confirmed_total", reads.by_round, "Batches of reads that waited for a round trip to a majority.");
+    COUNTER(out, "gannet_keys_withdrawn_total", on ? in->m->engine->withdrawn_keys : 0, "Delete markers that this node has stored for keys whose owner was lost.");
     GAUGE(out, "gannet_consumers_stuck", on ? in->m->engine->stuck : 0, "Times that the watchdog restarted a consumer's deliveries. Any value but 0 is a bug.");
     out->absent = !on;
 }

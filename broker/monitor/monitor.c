@@ -17,6 +17,7 @@ void monitor_stop(struct monitor *m)
 {
     reports_free(m->reports);
     vitals_free(m->vitals);
+    withdrawn_close(&m->withdrawn);
     standstill_close(&m->standstills);
     m->reports = NULL;
     m->vitals = NULL;

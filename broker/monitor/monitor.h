@@ -10,6 +10,7 @@
 #include "broker/monitor/current.h"
 #include "broker/monitor/status/lag.h"
 #include "broker/monitor/status/standstill.h"
+#include "broker/monitor/status/withdrawn.h"
 #include "store/base/json_out.h"
 
 #define MONITOR_CONNS_MAX 1024 /* of one page of /connz, as in nats-server */
@@ -38,6 +39,7 @@ struct monitor {
     struct current current;
     struct lag lag;
     struct standstills standstills;
+    struct withdrawn withdrawn;
     /* Set by monitor_start. */
     const struct monitor_row *rows; /* The table of endpoints, which /statusz lists. */
     size_t row_count;

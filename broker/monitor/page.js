@@ -294,9 +294,16 @@ function registry(found) {
     element("table", "", ...table([
       ["Service", "", (service) => service.name],
       ["Address", "", (service) => service.address],
+      ["Machine", "", (service) => service.machine || NONE],
       ["Version", "", (service) => service.version || NONE],
       ["Registered", "number", (service) => `${age(service.age_ns / 1e6)} ago`],
-    ], services)));
+    ], services)),
+    ...(found.withdrawals.length === 0 ? [] : [element("table", "", ...table([
+      ["Withdrawn service", "", (gone) => gone.name],
+      ["Machine", "", (gone) => gone.machine || NONE],
+      ["Reason", "", (gone) => gone.reason],
+      ["Withdrawn", "number", (gone) => `${age(gone.age_ns / 1e6)} ago`],
+    ], found.withdrawals))]));
 }
 
 function link(path) {

@@ -15,8 +15,10 @@
 /* clang-format off */
 static const char profile_ocis[] =
     "policies: [\n"
-    "  # A slow worker gets each event once.\n"
-    "  { stream: \"main-queue\", consumer: \"*\", set { gannet.extend_ack_wait: true } }\n"
+    "  # A service that is gone leaves the registry at once.\n"
+    "  { stream: \"KV_service-registry\", set { gannet.owned_keys: true } }\n"
+    "  # A slow worker gets each event once, and the events of a lost one go to the others.\n"
+    "  { stream: \"main-queue\", consumer: \"*\", set { gannet.extend_ack_wait: true, gannet.redeliver_on_loss: true } }\n"
     "  # Earlier versions of ocis leave a durable consumer behind at each start of the sse service.\n"
     "  { stream: \"main-queue\", consumer: \"sse-*\", durable: true, set { inactive_threshold: \"1h\" } }\n"
     "  # Each upload leaves a delete marker in the bucket of postprocessing.\n"

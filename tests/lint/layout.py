@@ -16,7 +16,7 @@ def below(top: str, names: str) -> list[str]:
 # In each list, a folder may use itself and the folders after it.
 ENGINE_ORDER = below("broker/js", "api consumer stream common codec")
 # Each of these includes its subfolders. Folders on one level use neither each other nor a level before theirs.
-BROKER_LEVELS = ["", "monitor", "front", "leaf", "peers", "client js", "auth", "core", "account"]
+BROKER_LEVELS = ["", "monitor", "loss", "front", "leaf", "peers", "client js", "auth", "core", "account"]
 # auth.h declares the functions of `methods`, so a name in a header is no use here.
 AUTH_ORDER = [*below("broker/auth", "methods callout issuers resolver")[1:], "broker/auth"]
 CMD_ORDER = below("cmd", "ocis tool/backup tool/import tool conf node common")

@@ -24,6 +24,7 @@
  *   flow answer  text16 account, text16 subject, text32 header   it reached a node that did not ask
  *   copies    u32 stream, n x (u32 source, u64 lag, i64 silent, u32 error code, text16 its text)
  *                                 from the leader, every second: how its remote sources are doing
+ *   fronts    n x (u64 holder, u8 state)   to the leader: what the sender hears of fronts (level 6)
  *
  * Any of them may be lost with a link: whoever needs one says it again, or gives up in time. */
 /* clang-format on */
@@ -48,7 +49,8 @@ enum engine_frame {
     ENGINE_FLOW_ANSWER,
     ENGINE_COPIES,
     ENGINE_LOCALS,
-    ENGINE_PULL_PAUSE
+    ENGINE_PULL_PAUSE,
+    ENGINE_FRONTS
 };
 enum locals_news {
     LOCALS_ADDED,

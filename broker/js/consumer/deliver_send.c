@@ -6,6 +6,7 @@
 #include "broker/core/sender.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/suspend.h"
+#include "broker/js/common/unacked.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/member_queue.h"
@@ -104,6 +105,9 @@ bool deliver_send(struct js_consumer *jc,
                                               : router_publish(e->o.router, &out);
     if (receivers != 0) member_queue_sent(jc, it, to);
     ack_extend_sent(jc, it, receiver != NULL && receiver->rate_limited ? receiver : NULL);
+    if (receivers == 1 && receiver != NULL && receiver->kind == SENDER_CLIENT &&
+        consumer_redelivers_on_loss(jc->consumer))
+        unacked_note(receiver, jc->consumer, it);
     return receivers != 0;
 }
 

@@ -4,6 +4,7 @@
  * full. A status must come behind the messages; so it leaves when all that was picked is applied,
  * with the count of what its node must have sent before. */
 #include "broker/js/consumer/pull_queue.h"
+#include "broker/js/consumer/recall.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -178,6 +179,7 @@ static bool waiting_there(const struct pull_waiting *w)
 static bool waiting_wants(const struct pull_waiting *w, const struct js_consumer *jc)
 {
     if (w->ended || w->paused || w->asked.batch <= 0 || !waiting_there(w)) return false;
+    if (recall_is_silent(jc, w->asked.holder)) return false;
     if (pin_used(jc) && jc->pin.id[0] != '\0' && w->pin[0] == '\0') return false;
     if (w->asked.min_pending <= 0 && w->asked.min_ack_pending <= 0) return true;
     if (w->asked.min_pending > 0 && waiting_left(jc) >= (uint64_t)w->asked.min_pending) return true;

@@ -102,12 +102,19 @@ static node_id push_turn(struct js_consumer *jc, uint64_t count, uint64_t *share
     for (size_t i = reachable_nodes(jc, nodes); i-- > 0;)
         members += nodes[i].members;
     if (members == 0) return 0;
-    const struct router_node *n = nodes;
-    uint64_t at = jc->leader.spread % members;
-    while (at >= n->members)
-        at -= n++->members;
-    struct router_member member = push_member(jc, n->node, at);
-    uint64_t turns = member.alike != 0 ? member.alike : n->members - at;
+    const struct router_node *n;
+    struct router_member member;
+    uint64_t turns;
+    for (uint64_t passed = 0;; passed += turns) {
+        if (passed >= members) return 0;
+        uint64_t at = jc->leader.spread % members;
+        for (n = nodes; at >= n->members; n++)
+            at -= n->members;
+        member = push_member(jc, n->node, at);
+        turns = member.alike != 0 ? member.alike : n->members - at;
+        if (!recall_is_silent(jc, member.holder)) break;
+        jc->leader.spread += (uint32_t)turns;
+    }
     uint64_t fair = (count * turns + members - 1) / members;
     *holder = member.holder;
     if (fair < *share) *share = fair;
@@ -122,7 +129,7 @@ node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, str
     if (node == 0) return 0;
     slot->request = engine_frames_boots(jc->engine, node);
     if (!turns) slot->holder = push_member(jc, node, 0).holder;
-    return node;
+    return recall_is_silent(jc, slot->holder) ? 0 : node;
 }
 
 static void push_changed(struct router_watch *w)

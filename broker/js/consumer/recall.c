@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/js/common/unacked.h"
 #include "store/base/array.h"
 #include "store/state/paged/pending.h"
 
@@ -11,12 +12,13 @@
 void recall_begin(struct recall *r)
 {
     size_t max = 0;
-    CHECK(r->holder != 0 && r->consumers == NULL);
+    CHECK((r->holder != 0) != (r->gone != NULL) && r->consumers == NULL);
     r->until_ns = state_now(r->engine->o.state).ns;
     /* A front also gets deliveries of other accounts, through imports. */
     LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node) {
         for (const struct consumer *c = NULL; (c = consumer_after(js->stream, c)) != NULL;) {
-            if (c->pending.count == 0) continue;
+            if (c->pending.count == 0 || (r->gone != NULL && !consumer_redelivers_on_loss(c)))
+                continue;
             ARRAY_ROOM(r->consumers, max, r->count + 1, 16);
             r->consumers[r->count++] = c->id;
         }
@@ -46,8 +48,12 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c)
     for (int n = 0; n < STEP_MESSAGES && pending_between(&c->pending, r->after, page.last, &p);
          n++) {
         r->after = p.sseq;
-        bool held = p.holder == r->holder && p.delay_ns < 0 && p.time_ns <= r->until_ns;
-        if (held && r->lost(r, c, p.cseq)) take_back(r->engine, c, &p);
+        if (p.holder == 0 || p.delay_ns >= 0) continue;
+        if (r->gone != NULL) {
+            if (r->gone(r, c, &p)) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
+        } else if (p.holder == r->holder && p.time_ns <= r->until_ns && r->lost(r, c, p.cseq)) {
+            take_back(r->engine, c, &p);
+        }
     }
     pending_trim(r->engine->o.state);
     scheduler_count(r->engine->o.env, STEP_MESSAGES / 4);

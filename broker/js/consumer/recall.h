@@ -15,6 +15,9 @@ struct recall {
     uint64_t holder;
     /* Returns whether to take back the delivery with this consumer sequence. */
     bool (*lost)(struct recall *r, const struct consumer *c, uint64_t cseq);
+    /* In place of `holder` and `lost`, for gannet.redeliver_on_loss: returns whether the receiver
+     * of this delivery is gone. Such a delivery counts towards max_deliver. */
+    bool (*gone)(struct recall *r, const struct consumer *c, const struct consumer_pending *p);
     int64_t until_ns;    /* The log's time at the start. Later deliveries stay. */
     uint32_t *consumers; /* The ids of those that remain; the pass is at the last one. */
     size_t count;
@@ -30,7 +33,7 @@ static inline uint64_t recall_consumer_key(struct text stream, struct text consu
     return map_hash(map_hash(0, stream), consumer);
 }
 
-/* Starts a pass. The caller has set `engine`, `holder` and `lost`. */
+/* Starts a pass. The caller has set `engine`, and either `holder` and `lost`, or `gone`. */
 void recall_begin(struct recall *r);
 /* Proposes to take back the next few messages. After RECALL_READING, wait a moment for the disk. */
 enum recall_result recall_step(struct recall *r);
@@ -43,6 +46,13 @@ void recall_leave(struct engine *e, const struct front_epoch *epoch);
 static inline bool recall_serves(const struct engine *e, uint64_t holder)
 {
     return map_get_u64(&e->holders, holder) != NULL;
+}
+/* On the leader: returns true if the consumer must send nothing to this front for now. */
+static inline bool recall_is_silent(const struct js_consumer *jc, uint64_t holder)
+{
+    const struct map *silent = &jc->engine->silent;
+    return silent->count != 0 && map_get_u64(silent, holder) != NULL &&
+           consumer_redelivers_on_loss(jc->consumer);
 }
 /* Returns the holder that a delivery of the consumer to this front names: the front, or 0. */
 static inline uint64_t recall_holder(const struct js_consumer *jc, uint64_t front)

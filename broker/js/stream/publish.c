@@ -18,6 +18,7 @@
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/hold.h"
+#include "broker/js/stream/key_owner.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_survey.h"
@@ -309,6 +310,7 @@ struct command_publish publish_command(const struct js_stream *js,
     struct text header = publish_clean(js->stream->state, m->header, h, scratch);
     int64_t longer_ns = stream_config_longer_ttl(&js->stream->config, h->ttl_ns);
     if (longer_ns != 0) header = publish_live(header, longer_ns, scratch);
+    if (key_owner_applies(js->stream)) header = key_owner_stamp(js, m, header, scratch);
     return (struct command_publish){
         .stream = js->stream->id,
         .flags = h->flags,

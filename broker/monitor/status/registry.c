@@ -4,6 +4,7 @@
  * {"name": ..., "version": ..., "nodes": [{"address": ...}], ...}. A deleted key has no value. */
 #include "broker/monitor/status/registry.h"
 
+#include "broker/js/stream/key_owner.h"
 #include "broker/monitor/common/answer.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
@@ -50,6 +51,7 @@ static void write_service(const struct registry *r, const struct store_msg *m, s
     struct arena arena = {0};
     struct stored_value value = {0};
     struct service service = {0};
+    struct key_owner owner;
     int rc = json_in_decode(&arena, m->body, &value_table, &value, NULL);
     if (rc == 0 && value.data.bytes != 0) {
         rc = json_in_decode(&arena, value.data, &service_table, &service, NULL);
@@ -60,6 +62,7 @@ static void write_service(const struct registry *r, const struct store_msg *m, s
         write_short(j, "name", service.name);
         write_short(j, "version", service.version);
         write_short(j, "address", nodes[i].address);
+        if (key_owner_read(m->header, &owner)) write_short(j, "machine", owner.machine);
         json_out_i64(j, "age_ns", r->now_ns > m->time_ns ? r->now_ns - m->time_ns : 0);
         json_out_object_end(j);
     }

@@ -1,5 +1,6 @@
 /* registry.h - lists the services in the registry bucket of an ocis or OpenCloud.
- * Only name, version, address and age are shown, nothing else of a stored value. Thread: loop. */
+ * Only name, version, address, machine and age are shown, nothing else of a stored value. Thread:
+ * loop. */
 #pragma once
 
 #include "store/base/json_out.h"

@@ -257,6 +257,7 @@ static void tick(struct env_timer *t)
     measure_own_lag(r);
     measure_remote_lags(r);
     vitals_sample(r->m->vitals);
+    withdrawn_sample(&r->m->withdrawn, r->m->engine);
     standstill_sample(&r->m->standstills, r->m->engine, env_mono(r->m->env));
     add_to_sample(&r->second, vitals_figures(r->m->vitals));
     if (parts->group != NULL) r->commits[r->ticks % COMMITS_KEPT] = group_committed(parts->group);

@@ -306,6 +306,7 @@ static bool next_registry(struct statusz *z, struct json_out *j)
                                     .next = store_stream_totals(s->store).first};
     json_out_object(j, NULL);
     json_out_string(j, "account", z->account->name);
+    withdrawn_write(&z->m->withdrawn, s->id, z->registry.now_ns, j);
     json_out_array(j, "services");
     z->phase = PHASE_SERVICES;
     return true;

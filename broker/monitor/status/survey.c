@@ -93,6 +93,7 @@ void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
         checks_storage(&s->findings, NULL, used, state_server_limits(s->state));
     }
     policy_report_members(&s->findings, m, r);
+    withdrawn_check(&m->withdrawn, m->engine, &s->findings);
     if (backup_right_unrestricted(m->o)) {
         findings_add(&s->findings, CONDITION_BACKUP_UNRESTRICTED, "%s has no backup_users.",
                      r->self->name);

@@ -32,11 +32,13 @@ const struct setting_key setting_keys[] = {
     {"max_msg_size",                       STREAM(BYTES, max_msg_size),                   1,        INT32_MAX,  SETTING_ANY_ACKS,      0},
     {"duplicate_window",                   STREAM(DURATION, duplicate_window_ns),         MS(100),  CENTURY_NS, SETTING_ANY_ACKS,      0},
     {"gannet.delete_marker_age",           STREAM(DURATION, delete_marker_age_ns),        MS(100),  CENTURY_NS, SETTING_ANY_ACKS,      LEVEL_POLICIES},
+    {"gannet.owned_keys",                  STREAM(FLAG, owned_keys),                      0,        0,          SETTING_ANY_ACKS,      LEVEL_LOSS},
     {"ack_wait",                           CONSUMER(DURATION, ack_wait_ns),               MS(1),    CENTURY_NS, SETTING_WITH_ACKS,     0},
     {"max_deliver",                        CONSUMER(LIMIT, max_deliver),                  1,        INT32_MAX,  SETTING_WITH_ACKS,     0},
     {"max_ack_pending",                    CONSUMER(LIMIT, max_ack_pending),              1,        INT32_MAX,  SETTING_WITH_ACKS,     0},
     {"inactive_threshold",                 CONSUMER(TIMEOUT, inactive_threshold_ns),      MS(100),  CENTURY_NS, SETTING_ANY_ACKS,      0},
     {METADATA_DEAD_LETTER,                 CONSUMER(SUBJECT, dead_letter),                0,        0,          SETTING_WITH_ACKS,     0},
+    {"gannet.redeliver_on_loss",           CONSUMER(FLAG, redeliver_on_loss),             0,        0,          SETTING_WITH_ACKS,     LEVEL_LOSS},
     {METADATA_EXTEND,                      CONSUMER(FLAG, extend_ack_wait),               0,        0,          SETTING_WITH_ACKS,     LEVEL_POLICIES},
     /* With ack policy all, an ack would also settle earlier messages that were delivered after it. */
     {"gannet.max_ack_pending_per_subject", CONSUMER(COUNT, max_per_subject),              1,        INT32_MAX,  SETTING_EXPLICIT_ACKS, 0},

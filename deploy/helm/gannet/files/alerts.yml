@@ -299,6 +299,15 @@ groups:
           summary: "Quarantined data"
           description: "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory. `gannet doctor` and the status page give the details."
           action: "Find the cause in the node's log and check the disk. Delete the directory once the node is current."
+      - alert: GannetServiceLost
+        expr: max by (job, namespace) (nats_gannet_condition{condition="service_lost"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A service has lost its last instance"
+          description: "In the last 15 minutes, the last instance of a service was withdrawn from the registry of an ocis, and no other has registered since. `gannet doctor` and the status page give the details."
+          action: "Start the service, or check the machine that it ran on."
       - alert: GannetCopyStalled
         expr: max by (job, namespace) (nats_gannet_condition{condition="copy_stalled"}) > 0
         for: 5m
@@ -371,3 +380,12 @@ groups:
           summary: "No recent backup"
           description: "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake. `gannet doctor` and the status page give the details."
           action: "Run `gannet backup` on a schedule."
+      - alert: GannetBackupLags
+        expr: max by (job, namespace) (nats_gannet_condition{condition="backup_lags"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The following backup is behind"
+          description: "`gannet backup --follow` has stopped or is over a minute behind, so the latest changes cannot be restored. The warning ends after a day. `gannet doctor` and the status page give the details."
+          action: "Check that it runs, its output, and the free space of its folder."

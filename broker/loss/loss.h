@@ -1,0 +1,13 @@
+/* loss.h - acts on the loss of a client or of a front (README.md). Thread: loop. */
+#pragma once
+
+#include "broker/front/front.h"
+
+struct loss;
+
+/* Returns NULL on a node without an engine. The other functions accept that. */
+struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front);
+/* Call it after the last link has closed, and before front_free. */
+void loss_free(struct loss *l);
+/* A direct client's connection has closed. */
+void loss_client_closed(struct loss *l, const struct conn *c);

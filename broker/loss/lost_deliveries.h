@@ -1,0 +1,23 @@
+/* lost_deliveries.h - takes back what lost clients of fronts have not acknowledged, of consumers
+ * with gannet.redeliver_on_loss. All losses that are reported during one pass share the next one.
+ * Thread: loop. */
+#pragma once
+
+#include "broker/front/front.h"
+#include "broker/js/consumer/recall.h"
+
+struct lost_batch;
+
+struct lost_deliveries {
+    struct engine *engine;
+    struct scheduler_task task;
+    struct list_node in_task;
+    struct lost_batch *running, *next; /* Each may be NULL. */
+};
+
+void lost_deliveries_start(struct lost_deliveries *l, struct engine *e);
+void lost_deliveries_stop(struct lost_deliveries *l);
+/* Takes back the deliveries of one client. Its request is held until they are proposed. */
+void lost_deliveries_of_client(struct lost_deliveries *l, const struct front_departure *d);
+/* Takes back all deliveries of a front. */
+void lost_deliveries_of_front(struct lost_deliveries *l, uint64_t holder);

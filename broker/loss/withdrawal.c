@@ -1,0 +1,345 @@
+#include "broker/loss/withdrawal.h"
+
+#include <stdlib.h>
+
+#include "broker/js/common/advisory.h"
+#include "broker/js/common/runtime.h"
+#include "broker/js/stream/key_owner.h"
+#include "store/base/array.h"
+#include "store/base/base64.h"
+#include "store/base/codec/header.h"
+#include "store/base/err.h"
+
+#define SCAN_MAX 256
+#define IN_FLIGHT_MAX 256
+#define KEPT_VALUE_BYTES_MAX (LIMIT_HEADER_BYTES / 4 * 3 - 512)
+#define REASON_SILENT "silent"
+
+struct withdrawal_pass {
+    struct list_node node, in_task;
+    struct withdrawals *all; /* NULL once the pass has ended. */
+    struct account *account;
+    struct map closed; /* A set of the clients that have closed, by client_key. */
+    struct front_request **requests;
+    size_t request_count, request_max;
+    size_t nth;      /* The stream that it is at, in the account's order. */
+    uint32_t stream; /* Its id. */
+    stream_seq next;
+    struct store_cursor cursor;
+    size_t in_flight;
+    int64_t due_ns; /* The earliest entry time at which a value that was put back expires, or 0. */
+    struct wheel_entry due;
+};
+
+/* A marker or a value on its way through the log. */
+struct withdrawal_change {
+    struct proposal proposal;
+    struct withdrawal_pass *pass;
+    struct js_stream *stream;
+    const char *reason; /* NULL for a value that is put back. */
+    char *subject, *machine;
+};
+
+static uint64_t client_key(uint64_t process, uint64_t client)
+{
+    return map_hash(process, (struct text){(const char *)&client, sizeof client});
+}
+
+static void release_requests(struct withdrawal_pass *p)
+{
+    while (p->request_count != 0)
+        front_request_release(p->requests[--p->request_count]);
+}
+
+/* Frees a pass that has ended, once all its changes are applied. */
+static void pass_settle(struct withdrawal_pass *p)
+{
+    if (p->in_flight != 0 || list_linked(&p->in_task)) return;
+    release_requests(p);
+    if (p->all != NULL) return;
+    map_free(&p->closed);
+    free((void *)p->requests);
+    free(p);
+}
+
+static void pass_end(struct withdrawal_pass *p)
+{
+    store_cursor_close(&p->cursor);
+    wheel_stop(&p->due);
+    list_remove(&p->node);
+    list_remove(&p->in_task);
+    p->all = NULL;
+    pass_settle(p);
+}
+
+/* ---- changes ---- */
+
+static void send_advisory(const struct withdrawal_change *c, stream_seq seq)
+{
+    struct js_stream *js = c->stream;
+    struct advisory a;
+    if (!advisory_open(&a, js->engine, js->account, "io.gannet.advisory.v1.owned_key",
+                       "ADVISORY.KEY.%s.%s", c->reason != NULL ? "WITHDRAWN" : "RETURNED",
+                       js->name))
+        return;
+    json_out_string(&a.j, "stream", js->name);
+    json_out_string(&a.j, "subject", c->subject);
+    json_out_u64(&a.j, "stream_seq", seq);
+    json_out_string(&a.j, "machine", c->machine);
+    if (c->reason != NULL) json_out_string(&a.j, "reason", c->reason);
+    advisory_close(&a);
+}
+
+static void change_applied(struct proposal *proposal, const void *result)
+{
+    struct withdrawal_change *c = CONTAINER_OF(proposal, struct withdrawal_change, proposal);
+    const struct apply_result *r = result;
+    struct engine *e = c->stream->engine;
+    if (e->started && r->error == JS_OK) {
+        e->withdrawn_keys += c->reason != NULL;
+        send_advisory(c, r->seq);
+    }
+    c->pass->in_flight--;
+    pass_settle(c->pass);
+    engine_stream_release(c->stream);
+    free(c->subject);
+    free(c->machine);
+    free(c);
+}
+
+/* One key as the pass has found it. */
+struct owned_key {
+    struct js_stream *stream;
+    const struct store_msg *m;
+    struct key_owner owner;
+    int64_t written_ns;
+    bool put_back;
+};
+
+static void start_header(struct writer *w, const struct owned_key *k)
+{
+    struct text line = header_line(k->m->header, KEY_OWNER_HEADER);
+    writer_put(w, "NATS/1.0\r\n", 10);
+    writer_put(w, line.at, line.bytes);
+}
+
+/* Ends the header, proposes the message and frees the header. */
+static void propose(struct withdrawal_pass *p,
+                    const struct owned_key *k,
+                    struct writer *header,
+                    struct text body,
+                    const char *reason)
+{
+    struct engine *e = p->all->engine;
+    writer_put(header, "\r\n", 2);
+    const struct command_publish command = {.stream = k->stream->stream->id,
+                                            .flags = PUBLISH_EXPECT_SUBJECT_SEQ,
+                                            .subject = k->m->subject,
+                                            .header = writer_all(header),
+                                            .body = body,
+                                            .expect_subject_seq = k->m->seq};
+    struct withdrawal_change *c = check_alloc(sizeof *c);
+    *c = (struct withdrawal_change){.proposal.done = change_applied,
+                                    .pass = p,
+                                    .stream = engine_stream_ref(k->stream),
+                                    .reason = reason,
+                                    .subject = text_dup(k->m->subject),
+                                    .machine = text_dup(k->owner.machine)};
+    p->in_flight++;
+    entry_put_publish(propose_open(e->o.group, entry_publish_bytes(&command)), &command);
+    propose_close(e->o.group, &c->proposal);
+    writer_free(header);
+}
+
+static void put_kept_value(struct writer *w, const struct owned_key *k)
+{
+    struct text body = k->m->body;
+    size_t before = w->bytes;
+    if (body.bytes > KEPT_VALUE_BYTES_MAX) return;
+    char *encoded = check_alloc(base64_chars(body.bytes) + 1);
+    base64_encode(body.at, body.bytes, encoded);
+    header_put_number(w, KEY_OWNER_WRITTEN, (uint64_t)k->written_ns);
+    header_put_line(w, KEY_OWNER_VALUE, text_of(encoded));
+    free(encoded);
+    if (!key_owner_fits(k->stream, w->bytes + 2, 0)) w->bytes = before;
+}
+
+static void withdraw(struct withdrawal_pass *p, const struct owned_key *k, const char *reason)
+{
+    struct writer w = {0};
+    start_header(&w, k);
+    header_put_line(&w, "KV-Operation", TEXT("DEL"));
+    header_put_line(&w, KEY_OWNER_WITHDRAWN, text_of(reason));
+    if (strcmp(reason, REASON_SILENT) == 0) put_kept_value(&w, k);
+    if (!key_owner_fits(k->stream, w.bytes + 2, 0)) {
+        w.bytes = 0;
+        writer_put(&w, "NATS/1.0\r\nKV-Operation: DEL\r\n", 29);
+    }
+    propose(p, k, &w, (struct text){0}, reason);
+}
+
+static void put_back(struct withdrawal_pass *p, const struct owned_key *k)
+{
+    struct text encoded = header_find(k->m->header, KEY_OWNER_VALUE);
+    uint8_t *value = check_alloc(encoded.bytes);
+    size_t bytes = 0;
+    if (encoded.bytes == 0 || base64_decode(encoded, value, encoded.bytes, &bytes)) {
+        struct writer w = {0};
+        start_header(&w, k);
+        header_put_number(&w, KEY_OWNER_WRITTEN, (uint64_t)k->written_ns);
+        propose(p, k, &w, (struct text){(const char *)value, bytes}, NULL);
+    }
+    free(value);
+}
+
+/* ---- the pass ---- */
+
+static bool is_latest(const struct owned_key *k)
+{
+    const struct stream *s = k->stream->stream;
+    stream_seq last = 0;
+    return s->config.max_msgs_per_subject == 1 ||
+           (store_last_seq(s->store, k->m->subject, &last) == 0 && last == k->m->seq);
+}
+
+/* Returns true if the key has reached max_age. Otherwise it notes when that will be. */
+static bool has_expired(struct withdrawal_pass *p, const struct owned_key *k)
+{
+    int64_t age_ns = k->stream->stream->config.max_age_ns;
+    if (age_ns <= 0 || k->written_ns > INT64_MAX - age_ns) return false;
+    int64_t due_ns = k->written_ns + age_ns;
+    if (due_ns <= engine_now(p->all->engine)) return true;
+    if (p->due_ns == 0 || due_ns < p->due_ns) p->due_ns = due_ns;
+    return false;
+}
+
+static void visit_key(struct withdrawal_pass *p, struct js_stream *js, const struct store_msg *m)
+{
+    const struct withdrawals *w = p->all;
+    struct owned_key k = {.stream = js, .m = m, .written_ns = m->time_ns};
+    uint64_t written_ns = 0;
+    if (!key_owner_read(m->header, &k.owner)) return;
+    k.put_back = text_to_u64(header_find(m->header, KEY_OWNER_WRITTEN), &written_ns) &&
+                 written_ns <= (uint64_t)m->time_ns;
+    if (k.put_back) k.written_ns = (int64_t)written_ns;
+    bool closed = map_get_u64(&p->closed, client_key(k.owner.process, k.owner.client)) != NULL;
+    bool silent = map_get_u64(&w->engine->silent, k.owner.process) != NULL;
+    if (header_find(m->header, KEY_OWNER_WITHDRAWN).bytes != 0) {
+        bool back = k.put_back && !silent && presence_hears(w->presence, k.owner.process) &&
+                    front_serves_client(w->front, k.owner.process, k.owner.client);
+        if (back && !has_expired(p, &k) && is_latest(&k)) put_back(p, &k);
+    } else if (closed || silent) {
+        if (is_latest(&k)) withdraw(p, &k, closed ? "closed" : REASON_SILENT);
+    } else if (k.put_back && has_expired(p, &k) && is_latest(&k)) {
+        withdraw(p, &k, "expired");
+    }
+}
+
+/* Returns false at the end of the stream. */
+static bool step_stream(struct withdrawal_pass *p, const struct stream *s)
+{
+    struct store_msg m;
+    if (!key_owner_applies(s) || s->engine == NULL) return false;
+    if (s->id != p->stream) {
+        store_cursor_close(&p->cursor);
+        p->stream = s->id;
+        p->next = 0;
+    }
+    p->cursor.patient = true;
+    int rc = store_next(s->store, &p->next, NULL, 0, SCAN_MAX, &p->cursor, &m);
+    if (rc == 0) visit_key(p, s->engine, &m);
+    if (rc == E_BUSY) scheduler_rest(&p->all->task, NS_PER_MS);
+    return rc == 0 || rc == E_AGAIN || rc == E_BUSY;
+}
+
+static void on_due(struct wheel_entry *e)
+{
+    struct withdrawal_pass *p = CONTAINER_OF(e, struct withdrawal_pass, due);
+    withdrawal_look(p->all, p->account);
+    pass_end(p);
+}
+
+/* A pass that has found a later deadline stays until then. It replaces those that wait already. */
+static void pass_finish(struct withdrawal_pass *p)
+{
+    struct engine *e = p->all->engine;
+    if (p->due_ns == 0) {
+        pass_end(p);
+        return;
+    }
+    LIST_FOREACH_SAFE (struct withdrawal_pass, other, &p->all->all, node) {
+        if (other->account == p->account && wheel_pending(&other->due)) pass_end(other);
+    }
+    int64_t left_ns = p->due_ns - engine_now(e);
+    store_cursor_close(&p->cursor);
+    wheel_start_in(e->wheel, &p->due, (uint64_t)(left_ns > 0 ? left_ns : 0) + 10 * NS_PER_MS);
+    pass_settle(p);
+}
+
+static void step(struct scheduler_task *task, struct list_node *item)
+{
+    struct withdrawal_pass *p = CONTAINER_OF(item, struct withdrawal_pass, in_task);
+    struct engine *e = p->all->engine;
+    if (map_get_u64(&p->all->waiting, (uintptr_t)p->account) == p)
+        (void)map_take_u64(&p->all->waiting, (uintptr_t)p->account);
+    const struct stream *s = state_stream_nth(e->o.state, text_of(p->account->name), p->nth);
+    if (s == NULL || !e->started || e->disk_full) {
+        pass_finish(p);
+        return;
+    }
+    if (p->in_flight >= IN_FLIGHT_MAX) {
+        scheduler_rest(task, NS_PER_MS);
+    } else if (!step_stream(p, s)) {
+        p->nth++;
+    }
+    scheduler_count(e->o.env, 4);
+    scheduler_push(task, item);
+}
+
+static struct withdrawal_pass *next_pass(struct withdrawals *w, struct account *account)
+{
+    struct withdrawal_pass *p = map_get_u64(&w->waiting, (uintptr_t)account);
+    if (p != NULL) return p;
+    p = check_alloc(sizeof *p);
+    p->all = w;
+    p->account = account;
+    p->due.cb = on_due;
+    map_put_u64(&w->waiting, (uintptr_t)account, p);
+    list_push_back(&w->all, &p->node);
+    scheduler_push(&w->task, &p->in_task);
+    return p;
+}
+
+void withdrawal_look(struct withdrawals *w, struct account *account)
+{
+    (void)next_pass(w, account);
+}
+
+void withdrawal_closed(struct withdrawals *w,
+                       struct account *account,
+                       uint64_t process,
+                       uint64_t client,
+                       struct front_request *request)
+{
+    struct withdrawal_pass *p = next_pass(w, account);
+    uint64_t key = client_key(process, client);
+    if (map_get_u64(&p->closed, key) == NULL) map_put_u64(&p->closed, key, p);
+    if (request == NULL) return;
+    ARRAY_ROOM(p->requests, p->request_max, p->request_count + 1, 8);
+    p->requests[p->request_count++] = front_request_ref(request);
+}
+
+void withdrawal_start(struct withdrawals *w)
+{
+    list_init(&w->all);
+    scheduler_task_init(w->engine->o.env, &w->task, step);
+}
+
+void withdrawal_stop(struct withdrawals *w)
+{
+    LIST_FOREACH_SAFE (struct withdrawal_pass, p, &w->all, node) {
+        pass_end(p);
+    }
+    scheduler_task_close(&w->task);
+    map_free(&w->waiting);
+}

@@ -1,0 +1,37 @@
+/* withdrawal.h - passes over the buckets of one account whose keys have owners.
+ *
+ *   the pass finds                                   and proposes
+ *   a value of a client that has closed              a delete marker
+ *   a value of a client of a silent front            a delete marker that keeps the value
+ *   such a marker, and its owner is back             the value again
+ *   a value that was put back and has reached        a delete marker
+ *   max_age, counted from its owner's put
+ *
+ * Each is a publish that expects the revision that the pass has found. Requests for a pass that has
+ * not begun share it. Thread: loop. */
+#pragma once
+
+#include "broker/front/front.h"
+#include "broker/loss/presence.h"
+
+struct withdrawals {
+    struct engine *engine;
+    struct front *front;
+    const struct presence *presence;
+    struct scheduler_task task; /* Of struct withdrawal_pass. */
+    struct map waiting;         /* The pass of each account that has not begun. */
+    struct list all;
+};
+
+/* The caller has set the fields before `task`. */
+void withdrawal_start(struct withdrawals *w);
+void withdrawal_stop(struct withdrawals *w);
+/* Asks for a pass. */
+void withdrawal_look(struct withdrawals *w, struct account *account);
+/* Asks for a pass that withdraws the keys of a client. `request` may be NULL; it is held until the
+ * markers are stored. */
+void withdrawal_closed(struct withdrawals *w,
+                       struct account *account,
+                       uint64_t process,
+                       uint64_t client,
+                       struct front_request *request);

@@ -1,0 +1,318 @@
+"""Owned keys and redelivery on loss: what follows when a client, a front or a machine is gone, and what must not."""
+
+import base64
+import contextlib
+import json
+import signal
+
+import pytest
+
+import fronts
+import natsraw
+from servers import WAIT_S, eventually
+
+SECOND = 10**9
+BUCKET = "KV_service-registry"
+PREFIX = "$KV.service-registry."
+ON_LOSS = {"gannet.redeliver_on_loss": "true"}
+
+
+@pytest.fixture
+def make_hub(env):
+    env.only_gannet()
+    with contextlib.ExitStack() as stack:
+
+        def make(size=1, owned=True, more="", **bucket):
+            hub = stack.enter_context(contextlib.closing(fronts.Hub(env, size, more)))
+            hub.nodes.start().wait_jetstream()
+            config = {"name": BUCKET, "subjects": [PREFIX + ">"], "max_msgs_per_subject": 1, "deny_delete": True}
+            config["metadata"] = {"gannet.owned_keys": "true"} if owned else {}
+            hub.nodes[0].api(f"STREAM.CREATE.{BUCKET}", config | bucket)
+            hub.nodes[0].api("STREAM.CREATE.events", {"name": "events"})
+            return hub
+
+        yield make
+
+
+def served(hub, *names):
+    made = [hub.front(name) for name in names]
+    for front in made:
+        fronts.wait_served(front)
+    return made
+
+
+def register(server, key, value=b"address", **options):
+    client = server.client(**options)
+    client.js_pub(PREFIX + key, value)
+    return client
+
+
+def look_up(node, key):
+    """Returns the value, the reason of a withdrawal, or None."""
+    try:
+        message = node.api(f"STREAM.MSG.GET.{BUCKET}", {"last_by_subj": PREFIX + key})["message"]
+    except natsraw.ApiError:
+        return None
+    header = base64.b64decode(message.get("hdrs", "")).decode()
+    if "KV-Operation: DEL" not in header:
+        return base64.b64decode(message["data"])
+    assert not message.get("data")
+    return header.split("Gannet-Withdrawn: ")[1].split()[0]
+
+
+def wait_key(node, key, expected):
+    eventually(lambda: look_up(node, key) == expected, WAIT_S, f"{key} to be {expected}")
+
+
+def settle(server, node):
+    """Waits until a client that leaves now is withdrawn. All earlier departures have been handled by then."""
+    register(server, "probe").close()
+    wait_key(node, "probe", "closed")
+
+
+def consumer(node, push=True, **config):
+    config = {"durable_name": "g", "ack_policy": "explicit", "ack_wait": 3600 * SECOND, "metadata": ON_LOSS} | config
+    if push:
+        config |= {"deliver_subject": "to.g", "deliver_group": "g"}
+    node.api("CONSUMER.CREATE.events.g", {"stream_name": "events", "config": config})
+
+
+def join(server, push=True):
+    client = server.client()
+    sub = client.sub("to.g", "g") if push else client.sub(client.new_inbox())
+    if not push:
+        client.pub("$JS.API.CONSUMER.MSG.NEXT.events.g", b'{"batch": 100}', sub.subject)
+    client.api("INFO")
+    return client, sub
+
+
+def publish(node, *bodies):
+    with node.client() as client:
+        for body in bodies:
+            client.js_pub("events", body)
+
+
+def deliveries(message):
+    return int(message.reply.split(".")[-5])
+
+
+@pytest.mark.parametrize("through", ["front", "direct"])
+def test_only_the_keys_that_a_closed_client_wrote_last_are_withdrawn(make_hub, through):
+    hub = make_hub(3, max_msgs_per_subject=5)
+    node = hub.nodes[0]
+    server = served(hub, "f1")[0] if through == "front" else hub.nodes[1]
+    watcher = node.client()
+    advisories = watcher.sub(f"$JS.EVENT.ADVISORY.KEY.WITHDRAWN.{BUCKET}")
+    watcher.api("INFO")
+    dying = register(server, "taken")
+    living = register(server, "taken", b"new")
+    forged = {"Gannet-Owner": "1.1 elsewhere"}
+    dying.js_pub(PREFIX + "own", b"x", headers=forged)
+    dying.pub(PREFIX + "unanswered", b"x")
+    dying.close()
+    wait_key(node, "own", "closed")
+    wait_key(node, "unanswered", "closed")
+    assert look_up(node, "taken") == b"new"
+    event = advisories.next(WAIT_S).json()
+    assert (event["subject"], event["machine"], event["reason"]) == (PREFIX + "own", server.name, "closed")
+    assert sum(each.metric("nats_gannet_keys_withdrawn_total") for each in hub.nodes) == 2
+    living.close()
+
+
+def test_a_bucket_without_the_metadata_stores_and_keeps_what_it_gets(make_hub):
+    hub = make_hub(owned=False)
+    node = hub.nodes[0]
+    register(node, "key").close()
+    eventually(lambda: node.json("/varz")["connections"] == 0)
+    assert "hdrs" not in node.api(f"STREAM.MSG.GET.{BUCKET}", {"last_by_subj": PREFIX + "key"})["message"]
+
+
+def test_the_owners_header_makes_no_put_fail(make_hub):
+    node = make_hub(max_msg_size=200).nodes[0]
+    with register(node, "large", b"x" * 200):
+        assert look_up(node, "large") == b"x" * 200
+
+
+def test_a_silent_machine_is_withdrawn_and_returns_with_its_age(make_hub):
+    hub = make_hub(3, max_age=12 * SECOND)
+    node = hub.nodes[0]
+    here, there = served(hub, "here", "there")
+    clients = [register(there, key) for key in ("returns", "leaves", "overwritten")]
+    there.send_signal(signal.SIGSTOP)
+    wait_key(node, "returns", "silent")
+    wait_key(node, "overwritten", "silent")
+    clients[1].close()
+    clients.append(register(here, "overwritten", b"new"))
+    there.send_signal(signal.SIGCONT)
+    wait_key(node, "returns", b"address")
+    assert look_up(node, "overwritten") == b"new"
+    wait_key(node, "returns", "expired")
+    assert look_up(node, "leaves") in ("silent", "closed", None)
+
+
+def test_the_profile_for_ocis_switches_both_on(make_hub):
+    hub = make_hub(owned=False, more="profile: ocis")
+    node = hub.nodes[0]
+    node.api("STREAM.CREATE.main-queue", {"name": "main-queue"})
+    config = {"durable_name": "g", "ack_policy": "explicit", "ack_wait": 3600 * SECOND}
+    node.api("CONSUMER.CREATE.main-queue.g", {"stream_name": "main-queue", "config": config})
+    eventually(lambda: register(node, "key").close() or look_up(node, "key") == "closed", WAIT_S, every=0.2)
+    node.client().js_pub("main-queue", b"event")
+    for attempt in (1, 2):
+        with node.client() as worker:
+            assert deliveries(eventually(lambda: worker.fetch("main-queue", "g", 1))[0]) == attempt
+
+
+def test_front_silence_sets_when_a_machine_counts_as_lost(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    node.stop()
+    node.configure(node.config_text.replace("store_dir: STORE", 'store_dir: STORE, front_silence: "1h"')).start()
+    here, there = served(hub, "here", "there")
+    client = register(there, "b")
+    there.send_signal(signal.SIGSTOP)
+    eventually(lambda: len(node.json("/leafz")["front_sessions"]) == 1, WAIT_S, "the end of the silent link")
+    settle(here, node)
+    assert look_up(node, "b") == b"address" and client
+
+
+def test_a_machine_is_withdrawn_also_if_it_carried_the_leader(make_hub):
+    hub = make_hub(3)
+    here, there = served(hub, "here", "there")
+    clients = [register(here, "a"), register(there, "b")]
+    leader = hub.nodes.leader()
+    for each in (leader, there):
+        each.send_signal(signal.SIGSTOP)
+    node = hub.nodes.others(leader)[0]
+    wait_key(node, "b", "silent")
+    assert look_up(node, "a") == b"address" and clients
+
+
+def test_a_living_service_is_never_withdrawn(make_hub):
+    hub = make_hub(3)
+    first, second, killed, stopped, canary = served(hub, "first", "second", "killed", "stopped", "canary")
+    clients = [register(front, front.name) for front in (first, second, killed, stopped, canary)]
+    killed.kill()
+    stopped.stop(signal.SIGTERM)
+    leader = hub.nodes.leader()
+    leader.kill()
+    leader.start().wait_jetstream()
+    hub.nodes.kill()
+    hub.nodes.start().wait_jetstream()
+    for front in (first, second, canary):
+        settle(front, hub.nodes[0])
+    deaf = hub.nodes.leader()
+    hub.cables[deaf.name].to_hub.clear()  # Only the leader hears no front.
+    canary.send_signal(signal.SIGSTOP)  # Its withdrawal shows that the others have had their time.
+    wait_key(deaf, "canary", "silent")
+    assert [look_up(deaf, name) for name in ("first", "second", "killed", "stopped")] == [b"address"] * 4
+    assert sum(node.metric("nats_gannet_keys_withdrawn_total") for node in hub.nodes) == 4 and clients
+
+
+def test_nothing_is_withdrawn_while_the_hub_hears_no_front(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    both = served(hub, "first", "second")
+    clients = [register(front, front.name) for front in both]
+    for front in both:
+        front.send_signal(signal.SIGSTOP)
+    eventually(lambda: "front_sessions" not in node.json("/leafz"), WAIT_S, "the end of both links")
+    both[0].send_signal(signal.SIGCONT)
+    settle(both[0], node)
+    assert [look_up(node, front.name) for front in both] == [b"address"] * 2 and clients
+
+
+@pytest.mark.parametrize("push", [True, False], ids=["push", "pull"])
+@pytest.mark.parametrize("loss", ["direct", "client", "front", "machine"])
+def test_what_a_lost_member_held_goes_to_the_others(make_hub, loss, push):
+    hub = make_hub(3)
+    node = hub.nodes[0]
+    here, there = (hub.nodes[1], hub.nodes[2]) if loss == "direct" else served(hub, "here", "there")
+    consumer(node, push)
+    lost, held = join(there, push)
+    publish(node, b"acked", b"delayed", b"held")
+    acked, delayed, _ = (held.next(WAIT_S) for _ in range(3))
+    neighbour, kept = join(there if loss in ("direct", "client") else here, push)
+    lost.pub(delayed.reply, b'-NAK {"delay": %d}' % (3600 * SECOND))
+    if loss in ("direct", "client"):
+        lost.pub(acked.reply)
+        lost.close()
+    else:
+        lost.request(acked.reply)
+        there.send_signal(signal.SIGKILL if loss == "front" else signal.SIGSTOP)
+    again = kept.next(WAIT_S)
+    assert (again.data, deliveries(again)) == (b"held", 2)
+    publish(node, *[b"new"] * 6)
+    later = [kept.next(WAIT_S) for _ in range(6)]
+    assert [(message.data, deliveries(message)) for message in later] == [(b"new", 1)] * 6 and neighbour
+
+
+def test_nothing_is_taken_from_a_living_member(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    (front,) = served(hub, "f1")
+    consumer(node)
+    (lost, first), (living, second) = join(front), join(front)
+    publish(node, *[b"%d" % n for n in range(40)])
+    eventually(lambda: node.api("CONSUMER.INFO.events.g")["num_ack_pending"] == 40)
+    lost.close()
+    got = [second.next(WAIT_S).data for _ in range(40)]
+    assert len(set(got)) == 40 and first
+    publish(node, b"end")
+    assert second.next(WAIT_S).data == b"end" and living
+
+
+@pytest.mark.parametrize("through", ["front", "direct"])
+def test_a_message_that_crashes_each_worker_reaches_max_deliver(make_hub, through):
+    hub = make_hub()
+    node = hub.nodes[0]
+    server = served(hub, "f1")[0] if through == "front" else node
+    consumer(node, max_deliver=3)
+    watcher = node.client()
+    given_up = watcher.sub("$JS.EVENT.ADVISORY.CONSUMER.MAX_DELIVERIES.events.g")
+    publish(node, b"poison")
+    for attempt in (1, 2, 3):
+        worker, sub = join(server)
+        assert deliveries(sub.next(WAIT_S)) == attempt
+        worker.close()
+    assert given_up.next(WAIT_S).json()["stream_seq"] == 1
+
+
+def test_the_page_and_doctor_name_a_service_without_instances(make_hub):
+    hub = make_hub(3)
+    (front,) = served(hub, "machine-a")
+
+    def instance(process):
+        service = json.dumps({"name": "com.owncloud.graph", "nodes": [{"address": f"{process}:9120"}]})
+        key = base64.b32encode(f"service-registry_com.owncloud.graph@{process}@1".encode()).decode()
+        return register(front, key, json.dumps({"data": base64.b64encode(service.encode()).decode()}).encode())
+
+    def registry(node):
+        return node.json("/statusz")["registries"][0]
+
+    first, second = instance("one"), instance("two")
+    assert [each["machine"] for each in registry(hub.nodes[0])["services"]] == ["machine-a"] * 2
+    first.close()
+    for node in hub.nodes:
+        (gone,) = eventually(lambda node=node: registry(node)["withdrawals"], WAIT_S)
+        assert (gone["name"], gone["machine"], gone["reason"]) == ("com.owncloud.graph", "machine-a", "closed")
+        assert "service_lost" not in node.conditions()
+    second.close()
+    for node in hub.nodes:
+        node.wait_for(lambda conditions: "service_lost" in conditions, "service_lost")
+    assert "com.owncloud.graph" in hub.nodes[0].run("doctor", hub.nodes[0].url).stdout
+    with instance("three"):
+        hub.nodes[0].wait_for(lambda conditions: "service_lost" not in conditions, "the end of service_lost")
+
+
+@pytest.mark.releases_below(6)
+def test_the_settings_wait_for_the_upgrade_of_all_nodes(env, release):
+    nodes = env.cluster(3, binary=release.binary).wait_jetstream()
+    config = {"name": BUCKET, "subjects": [PREFIX + ">"], "metadata": {"gannet.owned_keys": "true"}}
+    nodes[0].api(f"STREAM.CREATE.{BUCKET}", config)
+    new = nodes[0].restart(env.binary)
+    register(new, "early").close()
+    for node in nodes[1:]:
+        node.restart(env.binary)
+    eventually(lambda: register(new, "late").close() or look_up(new, "late") == "closed", WAIT_S, every=0.2)
+    assert look_up(new, "early") == b"address"
