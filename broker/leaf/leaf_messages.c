@@ -204,7 +204,7 @@ void leaf_receive_message(struct leaf_link *link, const struct leaf_message *lm)
         m.subject = leaf_rules_ack_remove_site(m.subject, la->site, subject_room);
         m.reply = leaf_rules_ack_add_site(la, m.reply, link->site, reply_room);
     }
-    /* A front in lame duck mode passes these on to its clients' next front (parked_answers.h). */
+    /* A front in lame duck mode passes these on to its clients' next front (core/answers.h). */
     m.answer = link->passes_js && link->to_hub && text_starts(message_route(&m), TEXT("_INBOX"));
     bool grouped = link->to_hub && l->o->cluster_name != NULL && !BUG(LEAF_SHARED_ALWAYS);
     const struct router_inbound in = {.groups = lm->groups,
