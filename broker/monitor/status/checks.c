@@ -1,6 +1,8 @@
 /* checks.c - see checks.h. The texts in findings.c state these thresholds: change both together. */
 #include "broker/monitor/status/checks.h"
 
+#include "raft/catchup/archive_pin.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +19,7 @@
 #define SECOND_NS ((int64_t)NS_PER_S)
 #define DAY_S ((int64_t)24 * 60 * 60)
 #define CLOCK_APART_NS (2 * SECOND_NS)
+#define ARCHIVE_LAG_S 60
 #define BACKUP_AGE_S (7 * DAY_S)
 #define BLOCKED_NS (3 * SECOND_NS)
 #define UNATTENDED_NS (10 * SECOND_NS)
@@ -243,6 +246,14 @@ static void check_settings(struct findings *f, const struct roster *r)
     }
 }
 
+/* The operator may have ended the tool for good, so the warning does not last. */
+static void check_archive(struct findings *f, const struct group *g, int64_t now_ns)
+{
+    int64_t lag_s = g == NULL ? 0 : (now_ns - archive_pin_time(g)) / SECOND_NS;
+    if (lag_s > ARCHIVE_LAG_S && lag_s < DAY_S)
+        findings_add(f, CONDITION_BACKUP_LAGS, "It is %" PRId64 " s behind.", lag_s);
+}
+
 void checks_cluster(struct findings *f,
                     const struct roster *r,
                     const struct broker_parts *parts,
@@ -257,6 +268,7 @@ void checks_cluster(struct findings *f,
         findings_add(f, CONDITION_SPLIT_CLUSTER, "%s belongs to another cluster than %s.", p->name,
                      r->self->name);
     }
+    check_archive(f, parts->group, now_ns);
     if (member && (r->members > 1 || cluster_expected(c) != 0)) checks_voters(f, r->voters);
     check_quorum(f, r, hindered ? text : "");
     check_clocks(f, r);

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import pathlib
+import subprocess
 import time
 
 import pytest
@@ -116,6 +117,21 @@ def test_consumers_streams_certificate_and_backup(env):
     pathlib.Path(node.store, "jetstream", "log", "last-backup").write_text(f"{int(time.time()) + 7 * DAY_S}\n")
     node.wait_for(lambda found: "no_recent_backup" not in found, "the backup")
     assert DAY_S <= node.metric("nats_gannet_backup_age_seconds") < 2 * DAY_S
+
+
+def test_a_following_backup_that_stops_is_reported(env):
+    node = new_node(env).start()
+    server = f"nats://admin:secret@127.0.0.1:{node.port}"
+    command = [env.binary, "backup", "--follow", "--dir", env.folder + "/backup", "--server", server]
+    with subprocess.Popen(command) as tool:
+        try:
+            assert servers.eventually(lambda: node.metric("nats_gannet_backup_lag_seconds"), 60, "the metric") < 60
+            assert "backup_lags" not in node.conditions()
+        finally:
+            tool.terminate()
+    node.faults.set("clock_s", 120)
+    node.wait_for(lambda found: "backup_lags" in found, "the condition")
+    assert node.metric("nats_gannet_backup_lag_seconds") >= 120
 
 
 def test_no_backup_is_asked_for_without_a_system_user(env, monkeypatch):
