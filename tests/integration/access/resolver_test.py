@@ -294,6 +294,7 @@ def test_a_restore_keeps_a_deleted_account_out(env, op, known):
     assert op.login(target, op.b).api("STREAM.INFO.S")
 
 
+@pytest.mark.releases_below(5)
 def test_pushes_wait_for_the_upgrade_of_a_release(env, op, release):
     nodes = Cluster(env.server(name=f"n{i}", start=False, binary=release.binary) for i in range(3))
     op.account(op.a, limits={"mem_storage": -1, "disk_storage": -1})

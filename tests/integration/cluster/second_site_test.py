@@ -221,6 +221,7 @@ def test_busy_main_site_keeps_no_log_for_an_absent_remote_node(env):
     assert far.api("STREAM.INFO.S")["state"]["last_seq"] == last
 
 
+@pytest.mark.releases_below(5)
 def test_remote_node_does_not_join_an_older_release(env, release):
     main, far = sites(env, size=1, binary=release.binary)
     main.start().wait_jetstream()

@@ -280,6 +280,7 @@ def test_origin_that_is_old_loses_a_message_or_talks_nonsense(env):
     assert [message[0] for message in stored] == [1, 5, 6] and stored[1][1] < time.time_ns() + 60 * 10**9
 
 
+@pytest.mark.releases_below(5)
 def test_sourcing_consumer_waits_for_the_upgrade_of_all_nodes(env, release):
     if release.level >= 5:
         pytest.skip("that version has such consumers")

@@ -209,7 +209,7 @@ def test_what_cannot_be_examined_ends_with_status_3(env):
     for words, reason in (
         ([f"http://127.0.0.1:{servers.free_port()}"], "cannot connect"),
         ([f"http://127.0.0.1:{node.port}"], "no usable HTTP answer"),
-        ([f"{node.url}/elsewhere"], "no /statusz"),
+        ([f"{node.url}/elsewhere"], "no such endpoint"),
         ([f"nats://127.0.0.1:{node.port}"], "system account"),
         (["--store", env.folder], "not a store"),
         ([node.url, "--ignore", "nonsense"], "no condition"),
