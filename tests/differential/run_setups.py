@@ -8,6 +8,7 @@ import functools
 import os
 import random
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -17,6 +18,7 @@ from typing import Any, NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "lib"))
 
+import setup_backups  # noqa: E402, F401 - adds its features to the table
 import setup_script  # noqa: E402
 from pair import differences  # noqa: E402
 from setup_faults import findings, traffic_ends  # noqa: E402
@@ -150,10 +152,12 @@ def try_script(args: argparse.Namespace, name: str, script: list[Step]) -> Outco
     line = f"{name}: {outcome.kind or 'ok'} ({outcome.compared} compared, {time.monotonic() - start:.0f} s)"
     if outcome.kind:
         script = script[: outcome.steps]
+        file = args.out / f"{name}.jsonl"
         if args.shrink:
+            file.write_text(setup_script.text_of(script, f"{name}: {outcome.kind}"))
+            print(f"{line}; shrinking {file}", flush=True)
             peer = args.peer if outcome.kind == "nats-server differs" else None
             script = setup_script.shrink(script, lambda s: play_alone([args.server, peer], s).kind == outcome.kind)
-        file = args.out / f"{name}.jsonl"
         file.write_text(setup_script.text_of(script, f"{name}: {outcome.kind}"))
         line += f"\n{outcome.report}\n{setup_script.text_of(script)}again: {sys.argv[0]} {file}"
     elif outcome.report:
@@ -177,6 +181,7 @@ def main() -> int:
     if not args.peer:
         parser.error("name a nats-server with --peer or NATS_SERVER")
     args.shrink = not args.scripts if args.shrink is None else args.shrink
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Servers and mounts are removed on the way out.
     args.out.mkdir(parents=True, exist_ok=True)
     scripts = {path.stem: setup_script.read(path) for path in args.scripts}
     scripts = scripts or {f"seed-{seed}": setup_script.draw(seed) for seed in range(args.seed, args.seed + args.count)}

@@ -1,17 +1,16 @@
-"""Features of random set-ups: lost nodes, bad links, full disks, backups, and what doctor says about them."""
+"""Features of random set-ups: lost nodes, bad links, full disks, failover, and what doctor says about them."""
 
 import contextlib
 import json
 import os
 import subprocess
 import time
-from pathlib import Path
 
-from setup_ledger import SECRET, Stream
-from setup_routing import NODE, PLACE, STORE_KEY
+from setup_ledger import Stream
+from setup_routing import NODE, PLACE
 from setup_script import Earlier, feature
 from setup_streams import STREAM, send
-from setup_world import PATIENCE_S, Inapplicable, Violation, World
+from setup_world import PATIENCE_S, Inapplicable, World
 
 import disks
 import natsraw
@@ -129,68 +128,6 @@ def delete_messages(world: World, stream: str, erase: bool) -> None:
         except natsraw.ApiError:
             if each.id not in world.ledger.expiring and target.keeps and not world.repairs:
                 raise
-
-
-def tool(world: World, node: Node, *words: str, key: bool = False) -> subprocess.CompletedProcess[str]:
-    if key or "key" in world.sites["hub"].config["jetstream"]:
-        words += ("--key-file", world.env.file("key", STORE_KEY))
-    return node.run(*words, "--server", f"nats://sys:p@127.0.0.1:{node.port}", timeout=180)
-
-
-def back_up(world: World, node: int = 0, key: bool = False) -> str:
-    """Returns the folder of a new backup. With `key`, the tool gets a key even if the hub has none."""
-    folder, keyed = f"{world.env.folder}/backup{next(world.numbers)}", "key" in world.sites["hub"].config["jetstream"]
-    done = tool(world, world.voters()[node % len(world.voters())], "backup", "--dir", folder, key=key)
-    if done.returncode != 0 and key and not keyed:
-        raise Inapplicable
-    if done.returncode != 0:
-        raise Violation("a backup fails", done.stdout + done.stderr)
-    readable = any(SECRET in file.read_bytes() for file in Path(folder).rglob("*") if file.is_file())
-    if readable and (keyed or (key and "encrypt" not in (done.stdout + done.stderr).lower())):
-        raise Violation("a backup with a key is readable", done.stdout)
-    return folder
-
-
-@feature(1.5, compared=False, stream=STREAM, node=NODE, key=[False, True])
-def backup(world: World, stream: str, node: int, key: bool) -> None:
-    """Restores a backup of the hub to a new server, which must have all that was acknowledged before it began."""
-    ledger = world.ledger
-    with ledger.lock:
-        chosen = [each for each in ledger.streams.values() if each.site == "hub" and not each.origin]
-        owed = {each.name: set(each.owed) for each in chosen}
-    if not chosen:
-        raise Inapplicable
-    folder = back_up(world, node, key)
-    fresh = world.env.server(name="restored", start=False)
-    accounts = json.dumps(world.sites["hub"].config["accounts"])
-    fresh.configure(f"jetstream {{ store_dir: STORE, domain: hub }}\nsystem_account: SYS\naccounts: {accounts}").start()
-    done = tool(world, fresh, "restore", "--dir", folder, key=key)
-    if done.returncode != 0:
-        raise Violation("a backup does not restore", done.stdout + done.stderr)
-    with fresh.login("A-free") as client:
-        for each in chosen:
-            if missing := owed[each.name] - {message.id for message in ledger.read(each, client)}:
-                raise Violation("a restored stream lacks messages", f"{each.name}: {sorted(missing)[:10]}")
-    fresh.kill()
-
-
-@feature(1.5, compared=False, then="publish", stream=STREAM, mistake=["DELETE", "PURGE"])
-def undo(world: World, stream: str, mistake: str) -> None:
-    """Backs up, deletes or purges a stream, and restores it. The tool may refuse only if the stream still exists."""
-    target = world.ledger[stream]
-    if target.site != "hub":
-        raise Inapplicable
-    world.ledger.stop_loads()
-    world.ledger.verify()
-    folder = back_up(world)
-    world.api("hub", f"STREAM.{mistake}.{target.name}")
-    done = tool(world, world.node("hub"), "restore", "--dir", folder, "--resume")
-    if done.returncode != 0 and mistake == "DELETE":
-        raise Violation("a backup does not restore", done.stdout + done.stderr)
-    if done.returncode != 0:
-        target.owed.clear()
-    if missing := target.owed - {message.id for message in world.ledger.read(target)}:
-        raise Violation("a restore reports success without the messages", f"{len(missing)} missing; {done.stdout}")
 
 
 def publish_at(world: World, node: Node, stream: Stream) -> None:

@@ -19,6 +19,14 @@ PURGES = ["$JS.API.STREAM.PURGE.*", "$JS.hub.API.STREAM.PURGE.*"]
 COPIES_MAX = 32  # Imports at several sites can give a subscriber a message several times, but not this often.
 STORE_KEY = "0123456789abcdef0123456789abcdef"
 JETSTREAM_KEYS = {"key": STORE_KEY, "read_leases": True, "deferred_sync": "10s"}
+POLICIES: dict[str, Any] = {
+    "age": {"set": {"max_age": "720h", "duplicate_window": "1s"}},
+    "markers": {"set": {"gannet.delete_marker_age": "100ms"}},
+    "window": {"consumer": "*", "set": {"max_ack_pending": 3}},
+    "extend": {"consumer": "*", "set": {"gannet.extend_ack_wait": True}},
+    "by_key": {"consumer": "*", "set": {"gannet.max_ack_pending_per_subject": 1}},
+    "profile": "ocis",
+}
 
 
 def other(account: str) -> str:
@@ -117,7 +125,16 @@ def payload_limit(sites: Sites, name: str, at: str) -> None:
     sites[at].account("B")["limits"] = {"max_payload": 2000}
 
 
-@feature(1, tolerant=True, then="probe", step=Earlier("share", "mapping", "deny", "allow", "payload_limit"))
+@feature(2, compared=False, setting=True, at=SITE, rule=list(POLICIES))
+def policy(sites: Sites, name: str, at: str, rule: str) -> None:
+    """A policy for all streams or all consumers of a site, also those of copies. None of them removes a message."""
+    if rule == "profile":
+        sites[at].config["profile"] = POLICIES[rule]
+    else:
+        add_once(sites[at].config, "policies", {"stream": "*"} | POLICIES[rule])
+
+
+@feature(1, tolerant=True, then="probe", step=Earlier("share", "mapping", "deny", "allow", "payload_limit", "policy"))
 def withdraw(world: World, step: str) -> None:
     """Removes an earlier setting."""
     world.edit(step, None)

@@ -373,6 +373,8 @@ def consume(
                 ends = fails and key[0] % 2 == 1
                 terminated.extend([key[0]] * ends)
                 client.ack(message, b"+TERM" if ends else b"+ACK")
+            elif message.status == 408:
+                asked[0] = 0
         info = world.api(stream.site, f"CONSUMER.INFO.{stream.name}.{name}")
         left = {key: info[key] for key in ("num_pending", "num_ack_pending") if info[key]}
         return left and left | {"received": len(got)}

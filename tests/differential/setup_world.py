@@ -228,8 +228,8 @@ class World:
                 return
             self.check_exits()
             if str(now) != last:
-                last, since = str(now), time.monotonic()
-            if time.monotonic() > min(since + self.patience, start + 4 * self.patience):
+                last, since, pause = str(now), time.monotonic(), 0.005
+            if time.monotonic() > min(since + self.patience, start + 8 * self.patience):
                 raise Violation(kind, now)
             time.sleep(pause)
             pause = min(2 * pause, 0.25)

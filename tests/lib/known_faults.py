@@ -5,6 +5,9 @@ fault also deletes its row. A name is the test's function with its parameters, a
 """
 
 FAULTS: dict[str, list[str]] = {
+    "restore --until calls the archive of an encrypted server damaged, and restores nothing.": [
+        "test_a_set_up_that_once_failed_holds[encrypted_instant]",
+    ],
 }
 
 

@@ -13,7 +13,7 @@ sys.path.insert(0, str(TESTS / "differential"))
 import setup_script  # noqa: E402
 from run_setups import play  # noqa: E402
 
-SEEDS = [seed for seed in range(1, 21) if seed not in (11, 15, 18)]  # Those three meet known faults.
+SEEDS = range(1, 21)
 SCRIPTS = sorted((TESTS / "differential" / "scripts").glob("*.jsonl"))
 
 
