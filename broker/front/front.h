@@ -27,7 +27,6 @@ struct front_figures {
     uint64_t switches;               /* Front: moves to another link. */
     uint64_t resent;                 /* Front: requests that it sent again. */
     uint64_t lost;    /* Front: requests that it gave up because its session had expired. */
-    uint64_t stale;   /* Front: puts and API requests that it dropped, unsent, as too old. */
     uint64_t fronts;  /* Hub: fronts that this node serves. */
     uint64_t missing; /* Hub: those that it served, and that are gone without a goodbye. */
     uint64_t sessions, result_bytes; /* Hub: sessions in the cluster, and their kept results. */

@@ -115,7 +115,8 @@ static struct slice hello_of(const struct conn *c)
 
 struct front_client *front_clients_of(struct front_clients *all, struct conn *c)
 {
-    struct front_client *client = c == NULL ? &all->own : map_get_u64(&all->by_id, c->cid);
+    if (c == NULL) return &all->own;
+    struct front_client *client = map_get_u64(&all->by_id, c->cid);
     if (client != NULL) return client->conn == NULL ? &all->own : client;
     if (c->sock == NULL || all->by_id.count == FRONT_CHANNELS) return &all->own;
     client = check_alloc(sizeof *client);

@@ -72,14 +72,21 @@ static bool on_has_credit(struct front_epoch *epoch, struct text subject, struct
     return front_channels_have_room(&h->channels, subject, queue, true);
 }
 
+/* Returns whether all that the front has lost in earlier epochs is taken back in the log. */
+static bool recall_is_settled(const struct hub_link *h)
+{
+    if (h->state != HUB_OPEN || list_linked(&h->in_starting)) return false;
+    return (h->epoch->exact && !h->recall.proposed) ||
+           h->hub->beat >= h->opened_beat + SETTLE_BEATS;
+}
+
 static void send_turns(struct env_defer *d)
 {
     struct front_hub *hub = CONTAINER_OF(d, struct front_hub, turn);
     if (hub->engine->holding == 0) hub->sent_index = state_at(hub->engine->o.state).index;
     struct writer w = {0};
     LIST_DRAIN (struct hub_link, h, &hub->unturned, in_turn) {
-        bool settled = h->state == HUB_OPEN && hub->beat >= h->opened_beat + SETTLE_BEATS &&
-                       !list_linked(&h->in_starting);
+        bool settled = recall_is_settled(h);
         log_index index =
             settled && h->epoch->exact ? state_at(hub->engine->o.state).index : hub->sent_index;
         report_close(h);

@@ -485,7 +485,6 @@ void front_session_figures(const struct front_session *s, struct front_figures *
     out->switches += s->switches;
     out->resent += s->queue.resent;
     out->lost += s->lost;
-    out->stale += s->queue.stale;
 }
 
 void front_session_describe(const struct front_session *s, struct json_out *j)

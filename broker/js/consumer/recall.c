@@ -9,20 +9,23 @@
 
 #define STEP_MESSAGES 64
 
+static void add_consumers(struct recall *r, const struct stream *s, size_t *max)
+{
+    for (const struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
+        if (c->pending.count == 0) continue;
+        ARRAY_ROOM(r->consumers, *max, r->count + 1, 16);
+        r->consumers[r->count++] = c->id;
+    }
+}
+
 void recall_begin(struct recall *r)
 {
     size_t max = 0;
     CHECK((r->holder != 0) != (r->gone != NULL) && r->consumers == NULL);
     r->until_ns = state_now(r->engine->o.state).ns;
     /* A front also gets deliveries of other accounts, through imports. */
-    LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node) {
-        for (const struct consumer *c = NULL; (c = consumer_after(js->stream, c)) != NULL;) {
-            if (c->pending.count == 0 || (r->gone != NULL && !consumer_redelivers_on_loss(c)))
-                continue;
-            ARRAY_ROOM(r->consumers, max, r->count + 1, 16);
-            r->consumers[r->count++] = c->id;
-        }
-    }
+    LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node)
+        add_consumers(r, js->stream, &max);
 }
 
 /* Apply ignores the command if the message was delivered again meanwhile. */
@@ -53,6 +56,7 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c)
             if (r->gone(r, c, &p)) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
         } else if (p.holder == r->holder && p.time_ns <= r->until_ns && r->lost(r, c, p.cseq)) {
             take_back(r->engine, c, &p);
+            r->proposed = true;
         }
     }
     pending_trim(r->engine->o.state);

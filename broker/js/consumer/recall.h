@@ -22,6 +22,7 @@ struct recall {
     uint32_t *consumers; /* The ids of those that remain; the pass is at the last one. */
     size_t count;
     stream_seq after;
+    bool proposed;  /* It has taken something back. */
     unsigned tries; /* Waits for the page after `after`. */
 };
 

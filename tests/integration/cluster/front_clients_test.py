@@ -115,6 +115,27 @@ def test_a_request_passes_the_deliveries_that_fill_a_slow_link(make_hub):
     assert fronts.session_of(front)["epoch"] == 1
 
 
+def test_a_group_on_two_nodes_waits_for_the_slow_link_of_one_member(make_hub, env):
+    hub = make_hub(3, "max_pending: 3MB")
+    fill(hub.nodes[0], 600, 30_000)
+    slow, fast = (
+        env.server(name=name, start=False).configure(fronts.front_config([f"127.0.0.1:{port}"])).start()
+        for name, port in [("slow", hub.cables["n1"].port), ("fast", hub.cables["n2"].target)]
+    )
+    members = [member(front) for front in (slow, fast)]
+    hub.cables["n1"].pause = 0.003
+    group(hub.nodes[0])
+
+    def all_came():
+        for client, _ in members:
+            client.flush(WAIT_S)
+        return sum(len(jobs.msgs) for _, jobs in members) >= 600
+
+    eventually(all_came, 3 * WAIT_S, "all jobs")
+    assert sorted(sequences(m for _, jobs in members for m in jobs.msgs)) == list(range(1, 601))
+    assert "Slow Consumer" not in hub.nodes[0].log()
+
+
 def test_a_request_passes_a_neighbours_bulk_on_a_slow_link(make_hub):
     hub = make_hub()
     front = served(hub.front())
