@@ -69,9 +69,9 @@ int log_record_file_unseal(struct record_file *f,
     if (!a->sealed) return 0;
     if (a->payload.bytes < CIPHER_SEAL_BYTES) return E_CORRUPT;
     if (keys->count == 0) return E_KEY;
-    int rc = cipher_open(keys, f->bytes.at, HEAD_BYTES, f->bytes.at + HEAD_BYTES, a->payload.bytes);
     a->payload =
         (struct text){a->payload.at + CIPHER_SEAL_BYTES, a->payload.bytes - CIPHER_SEAL_BYTES};
+    int rc = cipher_open(keys, f->bytes.at, HEAD_BYTES, f->bytes.at + HEAD_BYTES, a->payload.bytes);
     a->sealed = false;
     return rc;
 }

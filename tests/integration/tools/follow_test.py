@@ -146,12 +146,16 @@ def test_the_archive_is_encrypted_and_pruned_and_begins_anew_for_a_new_cluster(e
     follower.start([node])
     assert follower.process.wait(30) == 78
     follower.key = ("--key-file", key)
-    follower.start([node], "--keep", "1", "--every", "1s")
+    follower.start([node])
     follower.moment()
     client.api("STREAM.CREATE.HIDDEN", {"name": "HIDDEN"})
     client.js_pub("HIDDEN", SECRET)
+    client.api("STREAM.PURGE.HIDDEN", {"filter": "other"})
     follower.moment()
     follower.stop()
+    assert "purge   stream HIDDEN of account A" in follower.listing()
+    follower.restore(node, "--until", "latest", "--stream", "HIDDEN", "--as", "REPLAYED")
+    assert state(client, "REPLAYED")["messages"] == 1
     [first] = follower.folder.glob("log/*.entries")
     assert planted.found(str(follower.folder), [SECRET]) == set()
     follower.start([node], "--keep", "1", "--every", "1s")
