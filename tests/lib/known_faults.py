@@ -4,11 +4,7 @@ Each test that is named here is a strict expected failure: it fails the run once
 fault also deletes its row. A name is the test's function with its parameters, as pytest prints it.
 """
 
-FAULTS: dict[str, list[str]] = {
-    "restore --until calls the archive of an encrypted server damaged, and restores nothing.": [
-        "test_a_set_up_that_once_failed_holds[encrypted_instant]",
-    ],
-}
+FAULTS: dict[str, list[str]] = {}
 
 
 def fault_of(test: str) -> str | None:
