@@ -81,7 +81,7 @@ const struct conf_key conf_keys[] = {
     KEY("", "max_subscriptions|max_subs",          INT,    IN(conf, max_subscriptions),            "0",        -1, UINT32_MAX,                  LIVE), /* subscriptions of one connection; 0 or -1: no limit */
     KEY("", "max_sub_tokens|max_subscription_tokens", INT, BROKER(max_sub_tokens),                 "0",        0, UINT8_MAX,                    LIVE), /* tokens in a subscription's subject; 0: no limit */
     KEY("", "max_closed_clients",                  INT,    BROKER(max_closed_clients),             "10000",    0, 1000000,                      LATER), /* closed connections that `/connz` remembers; 0: the default */
-    KEY("", "ping_interval",                       NS,     BROKER(ping_interval_ns),               "2m",       1000000, YEAR,                   LIVE), /* time between pings to an idle client */
+    KEY("", "ping_interval",                       NS,     BROKER(ping_interval_ns),               "2m",       1000000, YEAR,                   LIVE), /* time between pings to each client */
     KEY("", "ping_max",                            INT,    BROKER(ping_max),                       "2",        1, 1000,                         LIVE), /* unanswered pings before a client is closed */
     KEY("", "write_deadline",                      NS,     BROKER(write_deadline_ns),              "10s",      1000000, YEAR,                   LIVE), /* time that a client may accept no bytes */
     KEY("", "lame_duck_duration",                  NS,     BROKER(lame_duck_duration_ns),          "2m",       S(30), YEAR,                     LIVE), /* time within which lame duck mode closes all clients */

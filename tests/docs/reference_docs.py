@@ -134,6 +134,8 @@ def exits_table() -> str:
     code_of = dict(re.findall(r"\[(EXIT_\w+)\] = LOG_(\w+)", read("store/base/check.c")))
     statuses = re.findall(r"^ +(EXIT_\w+) = (\d+),", read("store/base/check.h"), re.M)
     rows = [(status, EXITS[name], f"`{codes[code_of[name]][0]}`") for name, status in statuses]
+    unit_status = limit_value("cmd/common/systemd.c", "EXIT_NOT_CONFIGURED")
+    rows.insert(1, (unit_status, "Under systemd, the config is wrong. The unit fails instead of restarting.", ""))
     return table(("status", "meaning", "log code"), [("0", "The node was asked to stop.", ""), *rows])
 
 
