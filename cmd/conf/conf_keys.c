@@ -161,7 +161,7 @@ const struct conf_key conf_keys[] = {
     KEY("jetstream", "domain",                     TEXT,   BROKER(domain),                         NULL,       0, 0,                            RESTART), /* the JetStream domain */
     KEY("jetstream", "strict",                     BOOL,   IN(conf_jetstream, strict),             "true",     0, 0,                            RESTART), /* refuse unknown members in stream and consumer configs */
     SECTION("jetstream", "limits",                 IN(conf_jetstream, limits_given),               "jetstream.limits",                          RESTART),
-    ACCEPTED("jetstream", "sync_interval|sync|sync_always", IN_RAFT),
+    ACCEPTED("jetstream", "sync_interval|sync|sync_always", "a write is synced before it is acknowledged, unless a single node sets deferred_sync"),
     ACCEPTED("jetstream", "unique_tag",            "every voter holds every stream"),
     ACCEPTED("jetstream", "extension_hint",        "a leaf link never extends a JetStream domain"),
     ACCEPTED("jetstream", "max_outstanding_catchup", IN_RAFT),
