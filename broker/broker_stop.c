@@ -30,9 +30,9 @@ static void broker_closed(struct env_defer *d)
     void (*done)(void *) = b->close_done;
     void *ctx = b->close_ctx;
     b->tracer.router = NULL;
+    front_free(b->front);
     loss_free(b->loss);
     b->loss = NULL;
-    front_free(b->front);
     leaf_links_free(b->leaf);
     sys_free(b->sys);
     b->sys = NULL;

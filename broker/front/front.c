@@ -213,11 +213,6 @@ void front_observe(struct front *f, const struct front_observer *observer)
     front_hub_observe(f->hub, observer);
 }
 
-bool front_serves_client(const struct front *f, uint64_t holder, uint64_t channel)
-{
-    return f->hub != NULL && front_hub_serves_client(f->hub, holder, channel);
-}
-
 struct front_figures front_figures(const struct front *f)
 {
     struct front_figures figures = {0};

@@ -46,14 +46,14 @@ struct front_departure {
     struct reader deliveries;
 };
 
-/* What a hub node learns of fronts of version 2. Each callback may be NULL, and may propose. */
+/* What a hub node learns of fronts of version 2. Each callback may propose. */
 struct front_observer {
     /* An epoch has opened on this node. */
     void (*opened)(void *ctx, struct front_epoch *epoch, struct account *account);
     void (*client_left)(void *ctx, const struct front_departure *departure);
     /* A link has ended, also one in standby. The reason is CLOSE_CLIENT_CLOSED or CLOSE_READ_ERROR
      * if the front's side has ended it. */
-    void (*link_ended)(void *ctx, uint64_t holder, struct account *account, enum close_reason why);
+    void (*link_ended)(void *ctx, uint64_t holder, enum close_reason why);
     void *ctx;
 };
 
@@ -67,10 +67,8 @@ void front_reload(struct front *f);
 void front_park(struct front *f, const struct message *answer);
 /* On a front: tells the hub that this node stops on purpose. */
 void front_goodbye(struct front *f);
-/* On a node with JetStream: sets the one observer, which is copied. */
+/* A node with JetStream calls it before leaf_open. The observer must outlive the front. */
 void front_observe(struct front *f, const struct front_observer *observer);
-/* Returns whether the front's epoch is open on this node, and has this channel. */
-bool front_serves_client(const struct front *f, uint64_t holder, uint64_t channel);
 struct front_figures front_figures(const struct front *f);
 /* Adds the members "front", "front_sessions" and "missing_fronts" to an open JSON object; each only
  * if it has rows. Unless `account` is "", it describes only that one. */

@@ -80,6 +80,13 @@ static bool recall_is_settled(const struct hub_link *h)
            h->hub->beat >= h->opened_beat + SETTLE_BEATS;
 }
 
+static bool on_has_channel(const struct front_epoch *epoch, uint64_t channel)
+{
+    const struct hub_link *h = epoch->owner;
+    return h->state == HUB_OPEN && h->link->state == LEAF_ACTIVE &&
+           map_get_u64(&h->channels.by_id, channel) != NULL;
+}
+
 static void send_turns(struct env_defer *d)
 {
     struct front_hub *hub = CONTAINER_OF(d, struct front_hub, turn);
@@ -237,8 +244,7 @@ static void begin_epoch(struct hub_link *h)
     recall_serve(e, epoch);
     if (epoch->exact && epoch->number > 1) recall_begin(&h->recall);
     scheduler_push(&hub->starting, &h->in_starting);
-    if (hub->observer.opened != NULL)
-        hub->observer.opened(hub->observer.ctx, epoch, h->link->conn->account);
+    hub->observer->opened(hub->observer->ctx, epoch, h->link->conn->account);
 }
 
 static void session_applied(struct proposal *p, const void *result)
@@ -379,13 +385,14 @@ static void join_beats(struct hub_link *h)
 static bool take_open(struct hub_link *h, struct reader *r)
 {
     static const struct front_epoch_ops ops = {on_completed, on_progressed, on_watching,
-                                               on_has_credit};
+                                               on_has_credit, on_has_channel};
     if (h->epoch != NULL || h->link->state != (h->has_channels ? LEAF_STANDBY : LEAF_ACTIVE) ||
         state_level(h->hub->engine->o.state) < LEVEL_SESSIONS)
         return false;
     struct front_epoch *epoch = h->epoch = front_request_epoch_new(&ops, h);
     epoch->holder = h->holder;
     epoch->name = h->link->name;
+    if (strcmp(h->link->id, h->link->cluster) != 0) epoch->salt = map_hash(0, text_of(h->link->id));
     epoch->session = reader_varint(r);
     epoch->number = reader_varint(r);
     h->known = reader_varint(r);
@@ -479,7 +486,7 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
 void front_hub_remove(struct leaf_link *link)
 {
     struct hub_link *h = link->extension;
-    const struct front_observer *observer = &h->hub->observer;
+    const struct front_observer *observer = h->hub->observer;
     struct conn *c = link->conn;
     CHECK(link->state == LEAF_DOWN);
     if (h->epoch != NULL) {
@@ -500,8 +507,7 @@ void front_hub_remove(struct leaf_link *link)
     list_remove(&h->in_starting);
     h->link = NULL;
     link->extension = NULL;
-    if (h->holder != 0 && observer->link_ended != NULL)
-        observer->link_ended(observer->ctx, h->holder, c->account, c->reason);
+    if (h->holder != 0) observer->link_ended(observer->ctx, h->holder, c->reason);
     if (!h->proposing) hub_link_free(h);
 }
 
@@ -517,15 +523,7 @@ void front_hub_activated(struct leaf_link *link)
 
 void front_hub_observe(struct front_hub *hub, const struct front_observer *observer)
 {
-    hub->observer = *observer;
-}
-
-bool front_hub_serves_client(const struct front_hub *hub, uint64_t holder, uint64_t channel)
-{
-    const struct front_epoch *epoch = map_get_u64(&hub->engine->holders, holder);
-    const struct hub_link *h = epoch == NULL ? NULL : epoch->owner;
-    return h != NULL && h->state == HUB_OPEN && h->link->state == LEAF_ACTIVE &&
-           map_get_u64(&h->channels.by_id, channel) != NULL;
+    hub->observer = observer;
 }
 
 struct front_hub *front_hub_new(const struct front_parts *parts)

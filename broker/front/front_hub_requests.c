@@ -115,7 +115,7 @@ void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_messa
 
 static bool take_close(struct hub_link *h, struct reader *r)
 {
-    const struct front_observer *observer = &h->hub->observer;
+    const struct front_observer *observer = h->hub->observer;
     struct front_channel *channel = front_channels_get(&h->channels, h->from);
     struct front_departure d = {.account = h->link->conn->account,
                                 .by_client = reader_varint(r) != 0};
@@ -129,7 +129,7 @@ static bool take_close(struct hub_link *h, struct reader *r)
     if (d.request == NULL) return false;
     front_channels_close(channel);
     h->from = 0;
-    if (observer->client_left != NULL) observer->client_left(observer->ctx, &d);
+    observer->client_left(observer->ctx, &d);
     front_request_release(d.request);
     return true;
 }

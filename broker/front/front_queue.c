@@ -336,7 +336,8 @@ void front_queue_left(struct front_queue *q, const struct conn *conn)
     if (c == NULL) return;
     if (list_linked(&c->in_paused)) resume_client(c);
     c->conn = NULL;
-    c->left_by_itself = !q->listener->lame_duck &&
+    /* The end of a leaf link shows nothing about the clients behind it. */
+    c->left_by_itself = !q->listener->lame_duck && conn->kind == NULL &&
                         (conn->reason == CLOSE_CLIENT_CLOSED || conn->reason == CLOSE_READ_ERROR ||
                          conn->reason == CLOSE_WRITE_ERROR);
     (q->served ? retire_if_done : drop_stale)(q, c);

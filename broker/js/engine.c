@@ -256,9 +256,10 @@ static void wake_consumers(struct stream *s)
 static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
 {
     struct engine *e = ctx;
-    (void)m;
     struct js_stream *js = s->engine;
     propose_account(e->o.group, s->account_id);
+    if (s->config.owned_keys && m->body.bytes == 0 && e->marker_stored != NULL)
+        e->marker_stored(e->fronts_ctx, js, m->header);
     if (e->leads) e->expiry_dirty = true;
     if (js->reader_count != 0) copy_wake_readers(js);
     if (!list_empty(&js->consumers) || s->config.allow_msg_schedules) wake_consumers(s);

@@ -9,9 +9,11 @@
 #include "broker/loss/lost_deliveries.h"
 #include "broker/loss/withdrawal.h"
 #include "cluster/net/address.h"
+#include "store/base/codec/header.h"
 
 struct loss {
     struct engine *engine;
+    struct front_observer observer;
     struct presence presence;
     struct withdrawals withdrawals;
     struct lost_deliveries deliveries;
@@ -103,9 +105,10 @@ void loss_client_closed(struct loss *l, const struct conn *c)
 static void on_client_left(void *ctx, const struct front_departure *d)
 {
     struct loss *l = ctx;
+    const struct front_epoch *epoch = d->request->epoch;
     if (!is_active(l) || !d->by_client) return;
     lost_deliveries_of_client(&l->deliveries, d);
-    withdrawal_closed(&l->withdrawals, d->account, d->request->epoch->holder, d->request->channel,
+    withdrawal_closed(&l->withdrawals, d->account, epoch->holder, d->request->channel ^ epoch->salt,
                       d->request);
 }
 
@@ -115,10 +118,9 @@ static void on_opened(void *ctx, struct front_epoch *epoch, struct account *acco
     presence_opened(&l->presence, epoch->holder, account);
 }
 
-static void on_link_ended(void *ctx, uint64_t holder, struct account *a, enum close_reason why)
+static void on_link_ended(void *ctx, uint64_t holder, enum close_reason why)
 {
     struct loss *l = ctx;
-    (void)a;
     presence_link_ended(&l->presence, holder, is_by_other_side(why));
 }
 
@@ -133,6 +135,18 @@ static void on_returned(struct presence *p, struct account *account)
 {
     struct loss *l = CONTAINER_OF(p, struct loss, presence);
     if (is_active(l)) withdrawal_look(&l->withdrawals, account);
+}
+
+/* This node may have heard the front all along, if its reports did not reach the leader. A marker
+ * may also be stored long after the front's return, if its proposer was cut off. */
+static void on_marker(void *ctx, const struct js_stream *js, struct text header)
+{
+    struct loss *l = ctx;
+    struct key_owner owner;
+    if (is_active(l) && key_owner_read(header, &owner) &&
+        header_find(header, KEY_OWNER_WRITTEN).bytes != 0 &&
+        withdrawal_owner_is_back(&l->withdrawals, &owner))
+        withdrawal_look(&l->withdrawals, js->account);
 }
 
 static void on_report(void *ctx, node_id from, struct reader *r)
@@ -150,15 +164,15 @@ struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front)
     l->engine = e;
     l->presence =
         (struct presence){.engine = e, .leaf = leaf, .judged = on_judged, .returned = on_returned};
-    l->withdrawals = (struct withdrawals){.engine = e, .front = front, .presence = &l->presence};
+    l->withdrawals = (struct withdrawals){.engine = e, .presence = &l->presence};
     list_init(&l->barriers);
     presence_start(&l->presence);
     withdrawal_start(&l->withdrawals);
     lost_deliveries_start(&l->deliveries, e);
-    front_observe(front, &(struct front_observer){.opened = on_opened,
-                                                  .client_left = on_client_left,
-                                                  .link_ended = on_link_ended,
-                                                  .ctx = l});
+    l->observer = (struct front_observer){
+        .opened = on_opened, .client_left = on_client_left, .link_ended = on_link_ended, .ctx = l};
+    front_observe(front, &l->observer);
+    e->marker_stored = on_marker;
     e->fronts_reported = on_report;
     e->fronts_ctx = l;
     return l;
@@ -168,7 +182,7 @@ void loss_free(struct loss *l)
 {
     if (l == NULL) return;
     l->engine->fronts_reported = NULL;
-    front_observe(l->withdrawals.front, &(struct front_observer){0});
+    l->engine->marker_stored = NULL;
     LIST_DRAIN (struct barrier, b, &l->barriers, node) {
         b->loss = NULL;
     }

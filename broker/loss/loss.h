@@ -7,7 +7,7 @@ struct loss;
 
 /* Returns NULL on a node without an engine. The other functions accept that. */
 struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front);
-/* Call it after the last link has closed, and before front_free. */
+/* Call it after front_free, and before engine_free. */
 void loss_free(struct loss *l);
 /* A direct client's connection has closed. */
 void loss_client_closed(struct loss *l, const struct conn *c);

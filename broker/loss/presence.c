@@ -5,6 +5,7 @@
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
 #include "broker/leaf/leaf_link.h"
+#include "store/base/bug.h"
 
 #define TICK_NS (100 * NS_PER_MS)
 #define IDLE_TICK_NS NS_PER_S /* While there is no front. */
@@ -162,7 +163,8 @@ static enum presence_state all_views(const struct presence *p, const struct pres
 {
     enum presence_state best = own_view(p, f);
     for (const struct peer_view *v = f->views; v < ARRAY_END(f->views); v++) {
-        if (p->tick - v->tick <= REPORT_LASTS_TICKS && v->state > best) best = v->state;
+        bool overrules = BUG(ONE_SILENCE_SUFFICES) ? v->state == PRESENCE_SILENT : v->state > best;
+        if (p->tick - v->tick <= REPORT_LASTS_TICKS && overrules) best = v->state;
     }
     return best;
 }

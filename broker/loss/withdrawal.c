@@ -4,7 +4,6 @@
 
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/runtime.h"
-#include "broker/js/stream/key_owner.h"
 #include "store/base/array.h"
 #include "store/base/base64.h"
 #include "store/base/codec/header.h"
@@ -34,10 +33,14 @@ struct withdrawal_pass {
 /* A marker or a value on its way through the log. */
 struct withdrawal_change {
     struct proposal proposal;
+    struct list_node node;
+    struct withdrawals *all; /* NULL after withdrawal_stop. */
     struct withdrawal_pass *pass;
     struct js_stream *stream;
     const char *reason; /* NULL for a value that is put back. */
     char *subject, *machine;
+    uint64_t process, client;
+    bool races; /* It replaces a marker whose value may be on its way back. */
 };
 
 static uint64_t client_key(uint64_t process, uint64_t client)
@@ -95,10 +98,13 @@ static void change_applied(struct proposal *proposal, const void *result)
     struct withdrawal_change *c = CONTAINER_OF(proposal, struct withdrawal_change, proposal);
     const struct apply_result *r = result;
     struct engine *e = c->stream->engine;
-    if (e->started && r->error == JS_OK) {
+    if (e->started && r->error == JS_OK && !c->races) {
         e->withdrawn_keys += c->reason != NULL;
         send_advisory(c, r->seq);
     }
+    if (c->all != NULL && c->races && r->error == JS_STREAM_WRONG_LAST_SEQUENCE)
+        withdrawal_closed(c->all, c->pass->account, c->process, c->client, NULL);
+    list_remove(&c->node);
     c->pass->in_flight--;
     pass_settle(c->pass);
     engine_stream_release(c->stream);
@@ -113,8 +119,28 @@ struct owned_key {
     const struct store_msg *m;
     struct key_owner owner;
     int64_t written_ns;
-    bool put_back;
+    int64_t ttl_ns; /* The rest of its own TTL, in whole seconds; 0 for none, -1 for never. */
+    bool put_back;  /* The value has come back, or the marker keeps one that may. */
+    bool withdrawn; /* The message is a marker of ours. */
 };
+
+static int64_t ttl_left_ns(const struct js_stream *js, const struct store_msg *m)
+{
+    const int64_t second_ns = NS_PER_S;
+    int64_t ttl_ns = js->stream->config.allow_msg_ttl ? header_read_ttl(m->header) : 0;
+    if (ttl_ns <= 0) return ttl_ns;
+    int64_t age_ns = engine_now(js->engine) - m->time_ns;
+    if (age_ns > 0) ttl_ns -= age_ns / second_ns * second_ns;
+    return ttl_ns > second_ns ? ttl_ns : second_ns;
+}
+
+/* Writes the lines that say how long the value lives. */
+static void put_lifetime(struct writer *w, const struct owned_key *k)
+{
+    header_put_number(w, KEY_OWNER_WRITTEN, (uint64_t)k->written_ns);
+    if (k->ttl_ns > 0) header_put_number(w, "Nats-TTL", (uint64_t)k->ttl_ns / NS_PER_S);
+    if (k->ttl_ns < 0) header_put_line(w, "Nats-TTL", TEXT("never"));
+}
 
 static void start_header(struct writer *w, const struct owned_key *k)
 {
@@ -132,19 +158,27 @@ static void propose(struct withdrawal_pass *p,
 {
     struct engine *e = p->all->engine;
     writer_put(header, "\r\n", 2);
+    int64_t ttl_ns = header_read_ttl(writer_all(header));
     const struct command_publish command = {.stream = k->stream->stream->id,
-                                            .flags = PUBLISH_EXPECT_SUBJECT_SEQ,
+                                            .flags = PUBLISH_EXPECT_SUBJECT_SEQ |
+                                                     (ttl_ns != 0 ? PUBLISH_TTL : 0),
                                             .subject = k->m->subject,
                                             .header = writer_all(header),
                                             .body = body,
-                                            .expect_subject_seq = k->m->seq};
+                                            .expect_subject_seq = k->m->seq,
+                                            .ttl_ns = ttl_ns};
     struct withdrawal_change *c = check_alloc(sizeof *c);
     *c = (struct withdrawal_change){.proposal.done = change_applied,
+                                    .all = p->all,
                                     .pass = p,
                                     .stream = engine_stream_ref(k->stream),
                                     .reason = reason,
                                     .subject = text_dup(k->m->subject),
-                                    .machine = text_dup(k->owner.machine)};
+                                    .machine = text_dup(k->owner.machine),
+                                    .process = k->owner.process,
+                                    .client = k->owner.client,
+                                    .races = k->withdrawn && reason != NULL};
+    list_push_back(&p->all->changes, &c->node);
     p->in_flight++;
     entry_put_publish(propose_open(e->o.group, entry_publish_bytes(&command)), &command);
     propose_close(e->o.group, &c->proposal);
@@ -158,7 +192,7 @@ static void put_kept_value(struct writer *w, const struct owned_key *k)
     if (body.bytes > KEPT_VALUE_BYTES_MAX) return;
     char *encoded = check_alloc(base64_chars(body.bytes) + 1);
     base64_encode(body.at, body.bytes, encoded);
-    header_put_number(w, KEY_OWNER_WRITTEN, (uint64_t)k->written_ns);
+    put_lifetime(w, k);
     header_put_line(w, KEY_OWNER_VALUE, text_of(encoded));
     free(encoded);
     if (!key_owner_fits(k->stream, w->bytes + 2, 0)) w->bytes = before;
@@ -186,7 +220,7 @@ static void put_back(struct withdrawal_pass *p, const struct owned_key *k)
     if (encoded.bytes == 0 || base64_decode(encoded, value, encoded.bytes, &bytes)) {
         struct writer w = {0};
         start_header(&w, k);
-        header_put_number(&w, KEY_OWNER_WRITTEN, (uint64_t)k->written_ns);
+        put_lifetime(&w, k);
         propose(p, k, &w, (struct text){(const char *)value, bytes}, NULL);
     }
     free(value);
@@ -206,11 +240,18 @@ static bool is_latest(const struct owned_key *k)
 static bool has_expired(struct withdrawal_pass *p, const struct owned_key *k)
 {
     int64_t age_ns = k->stream->stream->config.max_age_ns;
-    if (age_ns <= 0 || k->written_ns > INT64_MAX - age_ns) return false;
+    if (age_ns <= 0 || k->ttl_ns < 0 || k->written_ns > INT64_MAX - age_ns) return false;
     int64_t due_ns = k->written_ns + age_ns;
     if (due_ns <= engine_now(p->all->engine)) return true;
     if (p->due_ns == 0 || due_ns < p->due_ns) p->due_ns = due_ns;
     return false;
+}
+
+bool withdrawal_owner_is_back(const struct withdrawals *w, const struct key_owner *owner)
+{
+    const struct front_epoch *epoch = map_get_u64(&w->engine->holders, owner->process);
+    return epoch != NULL && presence_hears(w->presence, owner->process) &&
+           epoch->ops->has_channel(epoch, owner->client ^ epoch->salt);
 }
 
 static void visit_key(struct withdrawal_pass *p, struct js_stream *js, const struct store_msg *m)
@@ -224,9 +265,11 @@ static void visit_key(struct withdrawal_pass *p, struct js_stream *js, const str
     if (k.put_back) k.written_ns = (int64_t)written_ns;
     bool closed = map_get_u64(&p->closed, client_key(k.owner.process, k.owner.client)) != NULL;
     bool silent = map_get_u64(&w->engine->silent, k.owner.process) != NULL;
-    if (header_find(m->header, KEY_OWNER_WITHDRAWN).bytes != 0) {
-        bool back = k.put_back && !silent && presence_hears(w->presence, k.owner.process) &&
-                    front_serves_client(w->front, k.owner.process, k.owner.client);
+    k.withdrawn = header_find(m->header, KEY_OWNER_WITHDRAWN).bytes != 0;
+    k.ttl_ns = ttl_left_ns(js, m);
+    if (k.withdrawn && !k.put_back) return;
+    if (k.withdrawn && !closed) {
+        bool back = !silent && withdrawal_owner_is_back(w, &k.owner);
         if (back && !has_expired(p, &k) && is_latest(&k)) put_back(p, &k);
     } else if (closed || silent) {
         if (is_latest(&k)) withdraw(p, &k, closed ? "closed" : REASON_SILENT);
@@ -332,6 +375,7 @@ void withdrawal_closed(struct withdrawals *w,
 void withdrawal_start(struct withdrawals *w)
 {
     list_init(&w->all);
+    list_init(&w->changes);
     scheduler_task_init(w->engine->o.env, &w->task, step);
 }
 
@@ -339,6 +383,9 @@ void withdrawal_stop(struct withdrawals *w)
 {
     LIST_FOREACH_SAFE (struct withdrawal_pass, p, &w->all, node) {
         pass_end(p);
+    }
+    LIST_DRAIN (struct withdrawal_change, c, &w->changes, node) {
+        c->all = NULL;
     }
     scheduler_task_close(&w->task);
     map_free(&w->waiting);

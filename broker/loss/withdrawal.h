@@ -4,6 +4,7 @@
  *   a value of a client that has closed              a delete marker
  *   a value of a client of a silent front            a delete marker that keeps the value
  *   such a marker, and its owner is back             the value again
+ *   such a marker, and its owner has closed          a delete marker
  *   a value that was put back and has reached        a delete marker
  *   max_age, counted from its owner's put
  *
@@ -11,21 +12,23 @@
  * not begun share it. Thread: loop. */
 #pragma once
 
-#include "broker/front/front.h"
+#include "broker/js/stream/key_owner.h"
 #include "broker/loss/presence.h"
 
 struct withdrawals {
     struct engine *engine;
-    struct front *front;
     const struct presence *presence;
     struct scheduler_task task; /* Of struct withdrawal_pass. */
     struct map waiting;         /* The pass of each account that has not begun. */
     struct list all;
+    struct list changes; /* Those that are in the log. */
 };
 
 /* The caller has set the fields before `task`. */
 void withdrawal_start(struct withdrawals *w);
 void withdrawal_stop(struct withdrawals *w);
+/* Returns whether this node serves the owner's front, hears it, and knows the owner there. */
+bool withdrawal_owner_is_back(const struct withdrawals *w, const struct key_owner *owner);
 /* Asks for a pass. */
 void withdrawal_look(struct withdrawals *w, struct account *account);
 /* Asks for a pass that withdraws the keys of a client. `request` may be NULL; it is held until the

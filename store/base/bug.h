@@ -68,6 +68,7 @@
     X(EMPTIED_FORMS, "a node that lost its store forms a new cluster", "unit bootstrap_test") \
     X(FRONT_RESEND_APPLIED, "a request that a front sends again is carried out again", "sim front 3") \
     X(FRONT_OLD_EPOCH, "apply takes a command from a node that its front has left", "unit session_test; sim front 20") \
+    X(ONE_SILENCE_SUFFICES, "a front counts as lost although some nodes hear it", "sim front 5") \
     X(FULL_DISK_TAKEN, "publishes are taken although the disks are full", "unit disk_watch_test") \
     X(EVICT_DIRTY, "a dirty page is evicted", "unit store_model_test")
 // clang-format on

@@ -35,6 +35,8 @@ struct front_epoch_ops {
     /* Returns false if the link carries enough for these subscribers for now. receivers_drained
      * follows soon: a front that has fallen silent has credit. */
     bool (*has_credit)(struct front_epoch *epoch, struct text subject, struct text queue);
+    /* Returns whether the epoch is open, and the front has this client. */
+    bool (*has_channel)(const struct front_epoch *epoch, uint64_t channel);
 };
 
 /* One epoch of a front's session, on the node that serves it. */
@@ -48,6 +50,9 @@ struct front_epoch {
     const char *name; /* The front's server name, while the epoch lasts. */
     bool exact;       /* Its deliveries name the holder, so none is recalled by guessing. */
     uint64_t floor;   /* As in struct command_tag. */
+    /* A front with a leaf port keeps its holder when it restarts, and numbers its channels from 1
+     * again. A channel XOR this number names one client of one process. */
+    uint64_t salt;
     struct list ties;
     /* The results of earlier epochs, and an index of them by request. */
     struct slice results;

@@ -32,7 +32,9 @@ static bool find_owner(const struct js_stream *js, const struct message *m, stru
     const struct front_request *r = m->request;
     if (m->imported || m->from == NULL) return false;
     if (r != NULL) {
-        *out = (struct key_owner){r->epoch->holder, r->channel, text_of(r->epoch->name)};
+        if (r->channel == 0) return false;
+        *out = (struct key_owner){r->epoch->holder, r->channel ^ r->epoch->salt,
+                                  text_of(r->epoch->name)};
     } else if (m->from->kind == SENDER_CLIENT) {
         const struct engine *e = js->engine;
         *out = (struct key_owner){key_owner_process(e), m->from->id, text_of(e->o.server_name)};

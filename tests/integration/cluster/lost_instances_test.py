@@ -9,7 +9,7 @@ import pytest
 
 import fronts
 import natsraw
-from servers import WAIT_S, eventually
+from servers import WAIT_S, eventually, free_port
 
 SECOND = 10**9
 BUCKET = "KV_service-registry"
@@ -39,6 +39,13 @@ def served(hub, *names):
     for front in made:
         fronts.wait_served(front)
     return made
+
+
+def front_with_leaf_port(hub, port):
+    config = fronts.front_config(f"127.0.0.1:{cable.port}" for cable in hub.cables.values())
+    front = hub.env.server(name="f1", start=False)
+    fronts.wait_served(front.configure(config.replace("remotes:", f"listen: 127.0.0.1:{port}, remotes:")).start())
+    return front
 
 
 def register(server, key, value=b"address", **options):
@@ -147,7 +154,58 @@ def test_a_silent_machine_is_withdrawn_and_returns_with_its_age(make_hub):
     wait_key(node, "returns", b"address")
     assert look_up(node, "overwritten") == b"new"
     wait_key(node, "returns", "expired")
-    assert look_up(node, "leaves") in ("silent", "closed", None)
+    assert look_up(node, "leaves") in ("closed", None)
+
+
+def test_a_key_that_comes_back_keeps_its_ttl(make_hub):
+    hub = make_hub(allow_msg_ttl=True)
+    node = hub.nodes[0]
+    _, there = served(hub, "here", "there")
+    with there.client() as client:
+        client.js_pub(PREFIX + "key", b"address", headers={"Nats-TTL": "8s"})
+        there.send_signal(signal.SIGSTOP)
+        wait_key(node, "key", "silent")
+        there.send_signal(signal.SIGCONT)
+        wait_key(node, "key", b"address")
+        wait_key(node, "key", None)
+
+
+def test_a_client_that_left_a_silent_front_is_withdrawn_for_good(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    _, there = served(hub, "here", "there")
+    client = register(there, "key")
+    there.send_signal(signal.SIGSTOP)
+    wait_key(node, "key", "silent")
+    client.close()
+    there.send_signal(signal.SIGCONT)
+    wait_key(node, "key", "closed")
+
+
+def test_the_end_of_a_leaf_link_to_a_front_withdraws_nothing(make_hub, env):
+    hub = make_hub()
+    node, port = hub.nodes[0], free_port()
+    front = front_with_leaf_port(hub, port)
+    spoke = env.server(name="spoke", start=False).configure(fronts.front_config([f"127.0.0.1:{port}"])).start()
+    client = spoke.client()
+    eventually(lambda: client.pub(PREFIX + "behind", b"address") or look_up(node, "behind"), WAIT_S)
+    spoke.kill()
+    eventually(lambda: front.json("/leafz")["leafnodes"] == 1, WAIT_S, "the end of the link")
+    settle(front, node)
+    assert look_up(node, "behind") == b"address"
+
+
+def test_a_restarted_front_does_not_take_its_new_clients_for_the_earlier_ones(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    front = front_with_leaf_port(hub, free_port())
+    clients = [register(front, f"living{n}") for n in range(10)]
+    front.kill()
+    fronts.wait_served(front.start())
+    for n in range(10):
+        register(front, f"leaving{n}").close()
+    settle(front, node)
+    assert [look_up(node, f"living{n}") for n in range(10)] == [b"address"] * 10 and clients
 
 
 def test_the_profile_for_ocis_switches_both_on(make_hub):

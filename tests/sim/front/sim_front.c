@@ -96,10 +96,7 @@ static void disturb(struct sim_front *f, unsigned per_mille)
 
 static void step(struct sim *s, unsigned per_mille)
 {
-    for (uint64_t end_ns = s->now_ns + sim_below(s, 2 * STEP_NS); s->now_ns < end_ns;) {
-        sim_front_channels_observe(fronts[0].world);
-        sim_run(s, s->now_ns + NS_PER_MS);
-    }
+    sim_run(s, s->now_ns + sim_below(s, 2 * STEP_NS));
     for (struct sim_front *f = fronts; f < ARRAY_END(fronts); f++)
         disturb(f, per_mille);
 }
@@ -107,7 +104,7 @@ static void step(struct sim *s, unsigned per_mille)
 static const char *waiting(void)
 {
     const char *what = sim_front_clients_waiting();
-    return what != NULL ? what : sim_front_channels_waiting();
+    return what != NULL ? what : sim_front_owners_waiting();
 }
 
 void sim_front_run(struct sim *s, unsigned nodes)
@@ -128,6 +125,7 @@ void sim_front_run(struct sim *s, unsigned nodes)
         step(s, 0);
     }
     if (!sim_env_call(w->client_env, sim_front_channels_start, w)) sim_fail(s, "the clients died");
+    if (!sim_env_call(w->client_env, sim_front_owners_start, w)) sim_fail(s, "the clients died");
     const struct fault_target target = sim_js_fault_target(w);
     unsigned per_mille = (unsigned)sim_log_uniform(s, 20, 300);
     for (uint64_t end_ns = s->now_ns + sim_faults_start(s, &target); s->now_ns < end_ns;)

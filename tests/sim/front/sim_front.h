@@ -22,6 +22,9 @@ const char *sim_front_clients_waiting(void);
 
 /* As sim_front_clients_start, once the streams exist. */
 void sim_front_channels_start(void *ctx);
-/* Registers with each running node, before a front can have reached it. */
-void sim_front_channels_observe(struct js_world *w);
-const char *sim_front_channels_waiting(void);
+
+/* ---- sim_front_owners.c ---- */
+
+/* The same. */
+void sim_front_owners_start(void *ctx);
+const char *sim_front_owners_waiting(void);

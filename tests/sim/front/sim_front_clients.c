@@ -305,6 +305,9 @@ static void set_up(struct client *c)
                                        "\"max_msgs_per_subject\":1,\"allow_direct\":true}"},
         {"$JS.API.CONSUMER.CREATE.S.C", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\","
                                         "\"ack_policy\":\"explicit\",\"ack_wait\":3600000000000}}"},
+        {"$JS.API.STREAM.CREATE.KV_O",
+         "{\"name\":\"KV_O\",\"subjects\":[\"$KV.O.>\"],\"max_msgs_per_subject\":1,"
+         "\"allow_direct\":true,\"metadata\":{\"gannet.owned_keys\":\"true\"}}"},
         {"$JS.API.STREAM.CREATE.V", "{\"name\":\"V\",\"subjects\":[\"v\"]}"}};
     ready = c->step == ARRAY_COUNT(steps);
     if (!ready) send_text(c, steps[c->step][0], new_inbox(c), NULL, steps[c->step][1]);
