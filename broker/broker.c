@@ -26,6 +26,7 @@
 #include "broker/monitor/sys.h"
 #include "broker/urls.h"
 #include "cluster/route_gate.h"
+#include "raft/membership.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
@@ -424,6 +425,9 @@ void broker_lame_duck(struct broker *b, void (*done)(void *ctx), void *ctx)
     urls_renew(&b->urls);
     listener_tell_info(b->listener);
     bool hand_over = b->parts.group != NULL && b->parts.cluster != NULL;
-    if (hand_over) group_handover(b->parts.group, 0, NULL, NULL);
+    if (hand_over) {
+        membership_leave(b->parts.group);
+        group_handover(b->parts.group, 0, NULL, NULL);
+    }
     lame_duck_start(&b->lame_duck);
 }

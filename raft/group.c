@@ -518,6 +518,7 @@ void group_peer_up(struct group *g, node_id peer)
     struct peer *p = group_peer_make(g, peer);
     snapshot_peer_up(g, p);
     p->up = true;
+    p->member.leaving_since.ns = 0;
     p->heard = env_mono(g->env);
     peer_stream_reset(p);
     propose_link(g, peer);

@@ -14,7 +14,8 @@
  * fifth was removed and nobody has come for a minute, one of the four goes on as a standby.
  *
  * A voter that is away gives its vote to a standby that is there. Two of five that are away for ten
- * minutes lose theirs, so that the three who stay survive another failure.
+ * minutes lose theirs, so that the three who stay survive another failure. Two that announce a
+ * planned stop lose theirs at once, as when a StatefulSet shrinks.
  *
  * A remote node is never promoted, and keeps its place however long it is away. It has a vote only
  * after a failover; when it calls itself remote again, the main site takes that vote back.
@@ -42,6 +43,7 @@
 #define NEAR_ENTRIES 64
 #define NEAR_NS (2 * NS_PER_S)
 #define SETTLED_SHARE 10 /* of absent_ns */
+#define LEAVING_NS (250 * NS_PER_MS) /* Nodes that stop together have all announced it by then. */
 #define APART_NS (10 * NS_PER_S)
 #define UNNAMED_DOWN_NS (3 * NS_PER_S) /* Down for this long, an unnamed member is removed. */
 #define UNWANTED_NS (30 * NS_PER_S) /* whoever commanded it says so again */
@@ -117,7 +119,7 @@ bool membership_grows(size_t voters, size_t standbys)
 
 static bool can_get_a_vote(const struct membership_one *m)
 {
-    return m->role == CORE_STANDBY && m->ready && m->live && !m->remote;
+    return m->role == CORE_STANDBY && m->ready && m->live && !m->remote && !m->leaving;
 }
 
 static struct membership_move next_promotion(const struct membership_view *v)
@@ -168,6 +170,24 @@ static struct membership_move next_away(const struct membership_view *v)
     return move_of(MEMBERSHIP_DEMOTE, away);
 }
 
+/* Takes the votes of two of five that leave, one after the other, while they may still be needed to
+ * commit that. If fewer than two would stay, the whole cluster is stopping. */
+static struct membership_move next_leaving(const struct membership_view *v)
+{
+    const struct membership_one *chosen = NULL;
+    size_t voters = 0;
+    size_t leaving = 0;
+    for (const struct membership_one *m = v->members; m < v->members + v->count; m++) {
+        voters += m->role == CORE_VOTER;
+        if (m->role != CORE_VOTER || !m->leaving) continue;
+        leaving++;
+        if (!m->self && may_remove(v, m->id) && (chosen == NULL || chosen->live)) chosen = m;
+    }
+    if (chosen == NULL || voters <= 3 || voters - leaving < 2 || voters - leaving > 3)
+        return (struct membership_move){0};
+    return move_of(MEMBERSHIP_DEMOTE, chosen);
+}
+
 /* The one that is missed least; nobody while another one catches up. */
 static struct membership_move next_demotion(const struct membership_view *v)
 {
@@ -213,10 +233,12 @@ struct membership_move membership_next(const struct membership_view *v)
 {
     static struct membership_move (*const rows[])(const struct membership_view *) = {
         next_removal,   next_replaced, next_standby, next_promotion,
-        next_candidate, next_remote,   next_away,    next_demotion};
+        next_candidate, next_remote,   next_away,    next_leaving,
+        next_demotion};
     static struct membership_move (*const late[])(const struct membership_view *) = {
         next_removal,  next_standby, next_promotion, next_candidate,
-        next_replaced, next_remote,  next_away,      next_demotion};
+        next_replaced, next_remote,  next_away,      next_leaving,
+        next_demotion};
     for (size_t k = 0; k < ARRAY_COUNT(rows); k++) {
         struct membership_move move = (BUG(PROMOTE_BEFORE_REMOVE) ? late : rows)[k](v);
         if (move.step != MEMBERSHIP_NONE) return move;
@@ -250,6 +272,8 @@ static void view_members(struct group *g, struct membership_view *v)
     for (size_t k = 0; k < core_peek_servers(g->raft) && k < CONF_MEMBERS_MAX; k++) {
         struct core_server s = core_peek_server(g->raft, k);
         const struct peer *p = group_peer(g, s.id);
+        struct mono leaving = p != NULL ? p->member.leaving_since : (struct mono){0};
+        if (s.id == g->self) leaving = g->membership.leaving_since;
         v->members[v->count++] = (struct membership_one){
             .id = s.id,
             .name = group_member_name(g, &s),
@@ -257,6 +281,7 @@ static void view_members(struct group *g, struct membership_view *v)
             .self = s.id == g->self,
             .live = is_live(g, p),
             .gone = is_gone(g, s.id),
+            .leaving = leaving.ns != 0 && !since(g, leaving, LEAVING_NS),
             .remote = group_is_remote(g, s.id),
             .ready = p != NULL && p->member.near_since.ns != 0 &&
                      now - p->member.near_since.ns >= NEAR_NS,
@@ -518,6 +543,15 @@ static void tell_absent(struct group *g)
     io_send(g, p, &m, false);
 }
 
+static void tell_leaving(struct group *g)
+{
+    if (g->membership.leaving_since.ns == 0) return;
+    struct rpc m = {.type = RPC_LEAVING, .candidate = g->self};
+    LIST_FOREACH (struct peer, p, &g->peers, node) {
+        if (p->up && p->level >= LEVEL_LEAVING) io_send(g, p, &m, false);
+    }
+}
+
 static void tell_removed(struct group *g, struct peer *p, log_index index)
 {
     struct rpc m = {.type = RPC_NO_MEMBER, .index = index};
@@ -555,6 +589,8 @@ void membership_recv(struct group *g, struct peer *p, const struct rpc *m)
     } else if (m->type == RPC_ABSENT) {
         p->member.absent = m->candidate;
         p->member.absent_said = env_mono(g->env);
+    } else if (m->type == RPC_LEAVING) {
+        if (p->member.leaving_since.ns == 0) p->member.leaving_since = env_mono(g->env);
     } else {
         told(g, m);
     }
@@ -576,6 +612,14 @@ void membership_tick(struct group *g)
     ms->ask_due.ns = now_ns + ASK_NS;
     ask(g);
     tell_absent(g);
+    tell_leaving(g);
+}
+
+void membership_leave(struct group *g)
+{
+    if (g->membership.leaving_since.ns != 0 || !group_running(g)) return;
+    g->membership.leaving_since = env_mono(g->env);
+    tell_leaving(g);
 }
 
 void membership_reset(struct group *g)

@@ -22,6 +22,7 @@ struct membership {
     log_index removed; /* this node is no member since that configuration; 0: it is, or never was */
     struct mono look_due, ask_due;
     struct mono leads_since;
+    struct mono leaving_since; /* When this node began a planned stop; 0: it has not. */
     size_t voters; /* as of the last look, since: */
     struct mono voters_since;
     node_id absent;  /* a member that our own config doesn't name; 0: none */
@@ -33,6 +34,7 @@ struct membership_peer {
     char name[256]; /* as its handshake proved; "": not known */
     node_id absent; /* a member that its config doesn't name, as it said last */
     struct mono absent_said;
+    struct mono leaving_since; /* When it announced a planned stop; 0: not on its latest link. */
     struct mono wants_in;   /* it asked to become a member, last */
     struct mono near_since; /* it has been near the end of our log; 0: it isn't */
     bool apart;             /* said once: it is there, and none of us */
@@ -46,6 +48,7 @@ struct membership_one {
     bool self;
     bool live;  /* heard a moment ago */
     bool gone;  /* away for so long that it may never come back */
+    bool leaving; /* It has announced a planned stop, and may be down already. */
     bool ready; /* a standby that has caught up */
     bool remote; /* It is at a second site, and stays a standby. */
 };
@@ -73,11 +76,14 @@ struct membership_move membership_next(const struct membership_view *v);
 /* Are so many standbys enough for one to become a voter? An odd number is made. */
 bool membership_grows(size_t voters, size_t standbys);
 
+/* Announces that this node stops on purpose, so that the leader can give up its vote in time. */
+void membership_leave(struct group *g);
+
 /* ---- the driver ---- */
 void membership_tick(struct group *g);
 /* Leadership was gained or lost, or the core starts again. */
 void membership_reset(struct group *g);
 /* The pump passed a configuration; before has index 0 when it isn't known. */
 void membership_applied(struct group *g, const struct conf *before, const struct conf *now);
-/* RPC_JOIN, RPC_ABSENT, RPC_NO_MEMBER. */
+/* RPC_JOIN, RPC_ABSENT, RPC_LEAVING, RPC_NO_MEMBER. */
 void membership_recv(struct group *g, struct peer *p, const struct rpc *m);

@@ -243,7 +243,7 @@ static void (*const receivers[RPC_TYPES])(struct group *, struct peer *, const s
     [RPC_APPLIED] = pieces_receive,        [RPC_UPTIME] = uptime_receive,
     [RPC_LEASE_ASK] = read_index_recv,     [RPC_LEASE_GRANT] = read_index_recv,
     [RPC_SURVIVOR_ASK] = survivors_receive, [RPC_SURVIVOR_LOG] = survivors_receive,
-    [RPC_ARCHIVED] = archive_pin_receive,
+    [RPC_ARCHIVED] = archive_pin_receive,  [RPC_LEAVING] = membership_recv,
 };
 
 static int receive_small(struct group *g, struct peer *p, struct slice message)

@@ -9,6 +9,7 @@
 
 #include "cluster/recovery/reserve.h"
 #include "cmd/node/node_impl.h"
+#include "raft/membership.h"
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
@@ -543,6 +544,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     node_rewrite_free(n->rewrite);
     node_disk_stop(n);
     if (n->group != NULL && n->o.clustered) {
+        membership_leave(n->group);
         group_handover(n->group, 0, stop_handed_over, n);
         return;
     }

@@ -39,6 +39,7 @@ static const uint16_t rpc_fields[RPC_TYPES] = {
     [RPC_READ_INDEX]     = NUMBER | INDEX,
     [RPC_JOIN]           = INDEX | FLAGS,
     [RPC_ABSENT]         = CANDIDATE,
+    [RPC_LEAVING]        = CANDIDATE,
     [RPC_NO_MEMBER]      = INDEX,
     [RPC_CLOCK]          = NUMBER,
     [RPC_CHECKPOINT]     = TERM | NUMBER | INDEX | INDEX_TERM,

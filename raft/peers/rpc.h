@@ -56,6 +56,7 @@ enum rpc_type {
     RPC_SURVIVOR_ASK, /* term, index, index_term; with RPC_YES: send the entries after that one */
     RPC_SURVIVOR_LOG, /* number (first), index (last), index_term, commit (where to continue) */
     RPC_ARCHIVED,     /* index, number (a time): how far a following backup is (archive_pin.h) */
+    RPC_LEAVING,      /* candidate: the sender, which has begun a planned stop */
     RPC_TYPES
 };
 enum rpc_flag {

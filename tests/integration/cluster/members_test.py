@@ -313,3 +313,25 @@ def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
     a.start(wait=False)
     a.process.wait(20)
     assert "The leader lacks entry" in a.log()
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGUSR2], ids=["stop", "lame-duck"])
+def test_two_of_five_that_stop_on_purpose_lose_their_votes(env, number):
+    env.only_gannet()
+    nodes = list(env.cluster(5, "-c", env.file("accounts.conf", ACCOUNTS)).wait_jetstream())
+
+    def has_become(node, role):
+        return re.findall(rf"Node {node.name} \S+ is a (\w+)", nodes[0].log())[-1:] == [role]
+
+    make(nodes[0])
+    voters(nodes[0], 5)
+    for node in nodes[3:]:
+        node.stop(number)
+    eventually(lambda: all(has_become(node, "standby") for node in nodes[3:]), 30, "three voters")
+    nodes[2].kill()
+    publisher = Publisher(nodes[:2]).start()
+    publisher.wait_acks(20, 30, "progress with two of the three that stay")
+    for node in nodes[2:]:
+        node.start()
+    eventually(lambda: all(has_become(node, "voter") for node in nodes[3:]), 30, "five voters")
+    check_kept(publisher.finish(), nodes)

@@ -8,7 +8,7 @@
 
 /* ---- the decision ---- */
 
-/* A member: name and role letter (V voter, s standby, p spare), then: * self, + live, g gone, r ready,
+/* A member: name and role letter (V voter, s standby, p spare), then: * self, + live, g gone, l leaving, r ready,
  * R remote. A candidate has role c. Ids are 1, 2, ... in order. */
 struct next_case {
     const char *what;
@@ -43,6 +43,14 @@ static const struct next_case next_cases[] = {
     {"one of four is away", {"aV*", "bV+", "cV+", "dV"}, NULL, MEMBERSHIP_DEMOTE, 4},
     {"two of five are away", {"aV*", "bV+", "cV+", "dV", "eVg"}, NULL, MEMBERSHIP_NONE, 0},
     {"two of five are gone", {"aV*", "bV+", "cV+", "dVg", "eVg"}, NULL, MEMBERSHIP_DEMOTE, 5},
+    {"one of five leaves", {"aV*", "bV+", "cV+", "dV+", "eV+l"}, NULL, MEMBERSHIP_NONE, 0},
+    {"two of five leave", {"aV*", "bV+", "cV+", "dV+l", "eV+l"}, NULL, MEMBERSHIP_DEMOTE, 5},
+    {"the second follows, and the first stays a standby", {"aV*", "bV+", "cV+", "dV+l", "es+rl"}, NULL, MEMBERSHIP_DEMOTE, 4},
+    {"of three that leave, one that is down is first", {"aV*", "bV+", "cVl", "dV+l", "eV+l"}, NULL, MEMBERSHIP_DEMOTE, 3},
+    {"the leader is one of the two", {"aV*l", "bV+", "cV+", "dV+", "eVl"}, NULL, MEMBERSHIP_DEMOTE, 5},
+    {"not a voter that the majority needs", {"aV*", "bV", "cV", "dV+l", "eV+l"}, NULL, MEMBERSHIP_NONE, 0},
+    {"the whole cluster stops", {"aV*", "bV+l", "cV+l", "dV+l", "eV+l"}, NULL, MEMBERSHIP_NONE, 0},
+    {"one of three leaves", {"aV*", "bV+", "cV+l"}, NULL, MEMBERSHIP_NONE, 0},
     {"two of three are gone", {"aV*", "bVg", "cVg"}, NULL, MEMBERSHIP_NONE, 0},
     {"three and two are five", {"aV*", "bV+", "cV+", "ds+r", "es+r"}, NULL, MEMBERSHIP_PROMOTE, 4},
     {"five is all", {"aV*", "bV+", "cV+", "dV+", "eV+", "fs+r", "gs+r"}, NULL, MEMBERSHIP_NONE, 0},
@@ -78,6 +86,7 @@ static void one_of(const char *text, node_id id, struct membership_one *out, cha
                                    .self = strchr(text + 2, '*') != NULL,
                                    .live = strchr(text + 2, '+') != NULL,
                                    .gone = strchr(text + 2, 'g') != NULL,
+                                   .leaving = strchr(text + 2, 'l') != NULL,
                                    .ready = strchr(text + 2, 'r') != NULL,
                                    .remote = strchr(text + 2, 'R') != NULL};
     out->role = text[1] == 'V' ? CORE_VOTER : text[1] == 's' ? CORE_STANDBY : CORE_SPARE;
