@@ -41,13 +41,21 @@ static int load_files(struct tls_blocking *t, const struct tls_blocking_options 
 }
 
 /* An IP address is matched as such, and is not sent as the server's name. */
-static bool expect_host(SSL *ssl, const char *host)
+static bool expect_host(SSL *ssl, const char *host, const char *alias)
 {
     char name[256];
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1) return true;
+    X509_VERIFY_PARAM *expected = SSL_get0_param(ssl);
+    if (X509_VERIFY_PARAM_set1_ip_asc(expected, host) == 1) {
+        if (alias == NULL) return true;
+        /* OpenSSL would require both the address and the name. */
+        if (X509_VERIFY_PARAM_set1_ip(expected, NULL, 0) != 1) return false;
+        host = alias;
+    }
     (void)snprintf(name, sizeof name, "%s", host);
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    return SSL_set1_host(ssl, name) == 1 && SSL_set_tlsext_host_name(ssl, name) == 1;
+    if (SSL_set1_host(ssl, name) != 1) return false;
+    if (alias != NULL && X509_VERIFY_PARAM_add1_host(expected, alias, 0) != 1) return false;
+    return SSL_set_tlsext_host_name(ssl, name) == 1;
 }
 
 int tls_blocking_open(int fd, const struct tls_blocking_options *o, struct tls_blocking **out)
@@ -64,7 +72,7 @@ int tls_blocking_open(int fd, const struct tls_blocking_options *o, struct tls_b
     int rc = load_files(t, o);
     if (rc != 0) return rc;
     t->ssl = SSL_new(t->context);
-    if (t->ssl == NULL || SSL_set_fd(t->ssl, fd) != 1 || !expect_host(t->ssl, o->host))
+    if (t->ssl == NULL || SSL_set_fd(t->ssl, fd) != 1 || !expect_host(t->ssl, o->host, o->alias))
         return fail(t, "cannot start TLS", "");
     return SSL_connect(t->ssl) == 1 ? 0 : fail(t, "TLS handshake failed", "");
 }

@@ -1,5 +1,5 @@
 /* tls_blocking.h - TLS over a blocking socket, as a client, for the tools. The server's certificate
- * is always verified, and must name the host. Thread: the caller's. */
+ * is always verified, and must name the host or the alias. Thread: the caller's. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,6 +11,7 @@ struct tls_blocking;
 
 struct tls_blocking_options {
     const char *host;
+    const char *alias;      /* A name that is as good as the host's; NULL for none. */
     const char *ca;         /* A PEM file; NULL for the system's authorities. */
     const char *cert, *key; /* PEM files; NULL for no client certificate. */
 };

@@ -326,7 +326,7 @@ static int client_info(struct tool_client *c, struct arena *a, struct info *info
 static int client_start_tls(struct tool_client *c, const struct tool_login *l, const struct server *u)
 {
     struct tls_blocking_options o = {
-        .host = u->host, .ca = l->tlsca, .cert = l->tlscert, .key = l->tlskey};
+        .host = u->host, .alias = l->tlsname, .ca = l->tlsca, .cert = l->tlscert, .key = l->tlskey};
     c->in.bytes = c->taken = 0;     /* Bytes that came before the handshake are not trusted. */
     (void)signal(SIGPIPE, SIG_IGN); /* OpenSSL does not use MSG_NOSIGNAL. */
     int rc = tls_blocking_open(c->fd, &o, &c->tls);
@@ -377,7 +377,8 @@ static int client_handshake(struct tool_client *c, const struct tool_login *l, c
     struct info info = {.max_payload = MIB(1)};
     int rc = l->tlsfirst ? client_start_tls(c, l, u) : 0;
     if (rc == 0) rc = client_info(c, &a, &info);
-    bool wants_tls = u->tls || l->tlsca != NULL || l->tlscert != NULL || l->tlskey != NULL;
+    bool wants_tls = u->tls || l->tlsca != NULL || l->tlscert != NULL || l->tlskey != NULL ||
+                     l->tlsname != NULL;
     if (rc == 0 && c->tls == NULL && (info.tls_required || wants_tls)) {
         rc = info.tls_required || info.tls_available
                  ? client_start_tls(c, l, u)

@@ -7,6 +7,7 @@
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/doctor_remote.h"
 #include "cmd/tool/doctor_store.h"
+#include "cmd/tool/tool_wait.h"
 #include "cmd/tool/tools.h"
 
 #define COLUMNS 100
@@ -27,7 +28,8 @@ struct doctor {
 
 static const char usage[] =
     "usage: gannet doctor [URL | --store DIR] [--ignore CONDITION].. [--json]\n"
-    "exit status: 0 all is well, 1 warning, 2 critical, 3 could not examine\n";
+    "exit status: 0 all is well, 1 warning, 2 critical, 3 could not examine\n"
+    "With GANNET_WAIT=SECONDS it first waits for an answer and a quorum.\n";
 
 /* Returns CONDITIONS if no condition has this id. */
 static size_t condition_named(const char *id)
@@ -253,11 +255,49 @@ static enum verdict judge(const struct doctor *d, json_t *findings)
     return verdict;
 }
 
-static enum verdict report(const struct doctor *d, struct text answer)
+/* Returns a new reference; NULL if the answer is no JSON. */
+static json_t *status_of(struct text answer)
 {
     json_t *root = json_loadb(answer.at, answer.bytes, JSON_ALLOW_NUL, NULL);
-    const json_t *data = json_object_get(root, "data"); /* A $SYS reply wraps the answer. */
-    const json_t *status = data != NULL ? data : root;
+    json_t *data = json_incref(json_object_get(root, "data")); /* A $SYS reply wraps the answer. */
+    if (data == NULL) return root;
+    json_decref(root);
+    return data;
+}
+
+static bool cannot_serve(struct text answer)
+{
+    json_t *status = status_of(answer);
+    const json_t *findings = json_object_get(status, "findings");
+    bool found = false;
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        size_t c = condition_named(text_in(json_array_get(findings, i), "condition"));
+        found |= c == CONDITION_NO_QUORUM || c == CONDITION_FRONT_WAITS;
+    }
+    json_decref(status);
+    return found;
+}
+
+/* Asks until the cluster serves or the wait ends. Returns true if the last try got an answer. */
+static bool ask_cluster(struct doctor *d, struct writer *answer)
+{
+    const struct doctor_question question = {&d->login, "/statusz", "$SYS.REQ.SERVER.PING.STATUSZ",
+                                             ""};
+    const struct tool_login given = d->login;
+    struct tool_wait wait;
+    bool answered = false;
+    if (!tool_wait_start(&wait)) return false;
+    do {
+        d->login = given; /* A try fills it in from the variables. */
+        answer->bytes = 0;
+        answered = doctor_remote_ask(&question, answer);
+    } while ((!answered || cannot_serve(writer_all(answer))) && tool_wait_again(&wait));
+    return answered;
+}
+
+static enum verdict report(const struct doctor *d, struct text answer)
+{
+    json_t *status = status_of(answer);
     json_t *findings = json_object_get(status, "findings");
     enum verdict verdict = json_is_array(findings) ? judge(d, findings) : VERDICT_UNKNOWN;
     if (verdict == VERDICT_UNKNOWN) {
@@ -269,7 +309,7 @@ static enum verdict report(const struct doctor *d, struct text answer)
     } else {
         print_text(status, findings);
     }
-    json_decref(root);
+    json_decref(status);
     return verdict;
 }
 
@@ -282,10 +322,8 @@ int tool_doctor(int argc, char **argv)
         return VERDICT_OK;
     }
     struct writer answer = {0};
-    const struct doctor_question question = {&d.login, "/statusz", "$SYS.REQ.SERVER.PING.STATUSZ",
-                                             ""};
     bool examined = d.store != NULL ? doctor_store_examine(d.store, d.key_file, &answer)
-                                    : doctor_remote_ask(&question, &answer);
+                                    : ask_cluster(&d, &answer);
     enum verdict verdict = examined ? report(&d, writer_all(&answer)) : VERDICT_UNKNOWN;
     writer_free(&answer);
     return (int)verdict;

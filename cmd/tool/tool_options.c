@@ -30,6 +30,7 @@ static const struct option_row {
     {"tlsca",    "FILE",     "GANNET_TLSCA",    "NATS_CA",       "ca",       AT(tlsca),    false, "authorities to trust, in place of the system's"},
     {"tlscert",  "FILE",     "GANNET_TLSCERT",  "NATS_CERT",     "cert",     AT(tlscert),  false, "client certificate"},
     {"tlskey",   "FILE",     "GANNET_TLSKEY",   "NATS_KEY",      "key",      AT(tlskey),   false, "its key"},
+    {"tlsname",  "NAME",     "GANNET_TLSNAME",  NULL,            NULL,       AT(tlsname),  false, "a name that the certificate may have in place of the host"},
     {"context",  "NAME",     "GANNET_CONTEXT",  "NATS_CONTEXT",  NULL,       AT(context),  false, "a context of the nats program"},
 };
 /* clang-format on */
@@ -69,18 +70,20 @@ bool tool_options_reads(struct text variable)
 {
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         if (text_equal(variable, text_of(row->gannet_variable)) ||
-            text_equal(variable, text_of(row->nats_variable)))
+            (row->nats_variable != NULL && text_equal(variable, text_of(row->nats_variable))))
             return true;
     }
-    return text_has_word(TEXT("GANNET_IMPORT_FROM GANNET_IMPORT_TO"), variable);
+    return text_has_word(TEXT("GANNET_IMPORT_FROM GANNET_IMPORT_TO GANNET_WAIT"), variable);
 }
 
 void tool_options_help(FILE *to)
 {
     (void)fputs("Address and login; a flag wins over a variable:\n", to);
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
-        (void)fprintf(to, "  --%s %-*s %s\n%23s%s, %s\n", row->flag, 17 - (int)strlen(row->flag),
-                      row->value, row->help, "", row->gannet_variable, row->nats_variable);
+        (void)fprintf(to, "  --%s %-*s %s\n%23s%s", row->flag, 17 - (int)strlen(row->flag),
+                      row->value, row->help, "", row->gannet_variable);
+        if (row->nats_variable != NULL) (void)fprintf(to, ", %s", row->nats_variable);
+        (void)fputc('\n', to);
     }
     (void)fprintf(to, "  %-20s start with the TLS handshake\n", "--tlsfirst");
 }
@@ -128,7 +131,7 @@ static void fill_from_variables(struct tool_login *l, bool gannet)
     struct tool_login given = {0};
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         const char *name = gannet ? row->gannet_variable : row->nats_variable;
-        const char *value = variable_value(name);
+        const char *value = name != NULL ? variable_value(name) : NULL;
         if (row->at == AT(url)) value = variable_without_comment(&texts, value);
         if (value != NULL && variable_has_comment(value))
             (void)fprintf(stderr, "gannet: warning: %s " VARIABLE_COMMENT_WARNING "\n", name);

@@ -18,6 +18,7 @@ struct tool_login {
     const char *context;      /* Of the `nats` program. */
     const char *creds, *nkey; /* Files. */
     const char *tlsca, *tlscert, *tlskey;
+    const char *tlsname; /* A name that the certificate may have in place of the host. */
     bool tlsfirst;
     const char *inbox_prefix; /* With its last dot. */
 };

@@ -27,6 +27,7 @@
 #include "cluster/recovery/quarantine.h"
 #include "cmd/common/store_key.h"
 #include "cmd/tool/command_line.h"
+#include "cmd/tool/tool_wait.h"
 #include "cmd/tool/tools.h"
 #include "raft/libraft/members.h"
 #include "raft/log/log.h"
@@ -266,7 +267,8 @@ int tool_salvage(int argc, char **argv)
     static struct salvage_job j;
     const char *dir = NULL;
     j.name = "salvaged";
-    if (!read_words(&j, argc, argv, &dir)) return EXIT_USAGE;
+    struct tool_wait wait;
+    if (!read_words(&j, argc, argv, &dir) || !tool_wait_start(&wait)) return EXIT_USAGE;
     j.env = env_uv_new();
     quarantine_init(&j.quarantine, j.env, dir);
     snprintf(j.log_dir, sizeof j.log_dir, "%s/log", j.quarantine.dir);
@@ -281,12 +283,14 @@ int tool_salvage(int argc, char **argv)
         printf("%s holds no store of Gannet's\n", dir);
         return EXIT_USAGE;
     }
+    struct store *store = NULL;
+    do {
+        j.store_rc = open_store(&j, MIB(16), &store);
+    } while (j.store_rc == E_BUSY && tool_wait_again(&wait));
+    if (j.store_rc == 0) store_close(store);
     struct boots boots;
     boots_load(j.env, j.quarantine.dir, &boots);
     j.holders = boots.members;
-    struct store *store = NULL;
-    j.store_rc = open_store(&j, MIB(16), &store);
-    if (j.store_rc == 0) store_close(store);
     if (j.store_rc != E_BUSY) look_at_log(&j);
     if (j.store_rc == E_KEY || j.log_rc == E_KEY) {
         printf("%s/keys does not belong to this store; nothing was changed\n", j.quarantine.dir);

@@ -212,13 +212,16 @@ def test_tls_is_verified(env, folder):
     secure = {"host": "localhost", "tls": authority.client(pair)}
     backups.add_orders(login(old, **secure))
 
-    def run(command, host, node, ca, status):
-        words = ("--server", f"tls://sys:sys@{host}:{node.port}", "--tlsca", ca, "--tlscert", pair[0])
+    def run(command, host, node, ca, status, *more):
+        words = ("--server", f"tls://sys:sys@{host}:{node.port}", "--tlsca", ca, "--tlscert", pair[0], *more)
         return tool(env, command, "--dir", str(folder), *words, "--tlskey", pair[1], status=status)
 
     assert "certificate" in run("backup", "localhost", old, stranger.ca, 1)
     assert "mismatch" in run("backup", "127.0.0.1", old, authority.ca, 1)
     assert "does not offer TLS" in run("backup", "localhost", plain, authority.ca, 1)
+    assert "mismatch" in run("backup", "127.0.0.1", old, authority.ca, 1, "--tlsname", "other.example")
+    run("backup", "127.0.0.1", old, authority.ca, 0, "--tlsname", "localhost")
+    run("backup", "localhost", old, authority.ca, 0, "--tlsname", "other.example")
     run("backup", "localhost", old, authority.ca, 0)
     run("restore", "localhost", new, authority.ca, 0)
     assert picture(login(new, **secure)) == picture(login(old, **secure))
