@@ -9,6 +9,8 @@
  * Of a client that is peeked at one byte is read, so that what follows is the handshake's alone, or
  * the parser's. */
 
+#include <string.h>
+
 #include "broker/client/conn.h"
 #include "cluster/net/sock_tls.h"
 #include "store/base/err.h"
@@ -141,6 +143,9 @@ void conn_tls_due(struct conn *c)
 enum close_reason conn_tls_failed(struct conn *c, struct sock *s, int rc)
 {
     if (c->peek.active) return rc == 0 ? CLOSE_CLIENT_CLOSED : CLOSE_READ_ERROR;
+    /* A front hangs up after the INFO if it has a link to this node already. */
+    bool from_leaf = c->link != NULL && !c->dialled;
+    if (from_leaf && strcmp(sock_tls_error(s), "EOF") == 0) return CLOSE_CLIENT_CLOSED;
     if (rc == E_AGAIN)
         conn_complain(c, "TLS handshake timeout");
     else

@@ -180,6 +180,17 @@ def test_tls_and_websocket_carry_large_messages(env, programs, way):
         assert [m.data for m in sub.take(len(bodies), WAIT_S)] == bodies
 
 
+def test_hanging_up_before_the_tls_handshake_is_no_error(env):
+    port = servers.free_port()
+    hub = start(env, "hub", listens(port, tls_block(certs.Authority(env.folder + "/ca").make("hub"))))
+    for answer in (b"", b"CONNECT {}\r\n"):
+        with socket.create_connection(("127.0.0.1", port), WAIT_S) as link, link.makefile("rb") as lines:
+            assert lines.readline().startswith(b"INFO")
+            link.sendall(answer)
+    hub.wait_log("does not look like a TLS handshake")
+    assert hub.log().count("TLS handshake error") == 1
+
+
 def test_a_remote_verifies_the_hub_unless_insecure(env):
     port, plain = servers.free_port(), servers.free_port()
     ca, other = certs.Authority(env.folder + "/ca"), certs.Authority(env.folder + "/other")
