@@ -75,7 +75,7 @@ def login(pod, user, password, **options):
 
 def address_for_ocis(kube, release, folder):
     """Follows the notes."""
-    script = re.search(r"^URL=.*?^EOF$", release["info"]["notes"], re.DOTALL | re.MULTILINE)[0]
+    script = re.search(r"^URL=.*?^EOF$.*?^EOF$", release["info"]["notes"], re.DOTALL | re.MULTILINE)[0]
     run(*kube, "sh", "-ec", script, cwd=folder)
     values = yaml.safe_load((folder / "ocis-values.yaml").read_text())
     url = values["messagingSystem"]["external"]["endpoint"]
@@ -204,16 +204,23 @@ def test_the_api_server_would_refuse_a_privileged_pod(kube):
     assert "PodSecurity" in done.stderr
 
 
-def test_the_manuals_commands_install_and_enlarge_the_volumes(kube):
-    def follow(containing):
+def test_the_manuals_commands_install_and_enlarge_the_volumes(kube, tmp_path):
+    def follow(containing, cwd=ROOT):
         commands = manual_block("kubernetes.md", containing).replace("REGISTRY", "localhost")
         # No controller runs the test's pod, or finishes the deletion of a StatefulSet that leaves its pods.
-        finish = """--wait=false\nkubectl patch statefulset gannet -p '{"metadata": {"finalizers": null}}'"""
+        finish = """--wait=false\nkubectl -n gannet patch statefulset gannet -p '{"metadata": {"finalizers": null}}'"""
         commands = commands.replace("helm test", "helm get hooks").replace("=orphan", f"=orphan {finish}")
-        context = 'kubectl() { command kubectl -n gannet "$@"; }; export HELM_NAMESPACE=gannet\n'
-        return run(*kube, "sh", "-ec", context + commands, cwd=ROOT)
+        commands = commands.replace(" --logs", "").replace("rollout status", "get")
+        return run(*kube, "sh", "-ec", commands, cwd=cwd)
 
     assert "gannet doctor" in follow("helm install")
+    follow("messagingSystem", tmp_path)
+    notes = run(*kube, "helm", "-n", "gannet", "get", "notes", "gannet")
+    (tmp_path / "notes").mkdir()
+    address_for_ocis(kube, {"info": {"notes": notes}}, tmp_path / "notes")
+    for name in ("ocis-values.yaml", "ocis-opencloud-values.yaml"):
+        page, noted = (yaml.safe_load((folder / name).read_text()) for folder in (tmp_path, tmp_path / "notes"))
+        assert page == noted
     follow("--cascade=orphan")
     nodes = json.loads(run(*kube, "kubectl", "-n", "gannet", "get", "statefulset", "gannet", "-o", "json"))
     assert nodes["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"] == "50Gi"
@@ -301,7 +308,7 @@ def test_extra_config_adds_to_the_charts_blocks_and_any_password_works(engine, r
     assert nodes.run_job("check", job(nodes.objects, "check"))[0] == 0
     assert nodes.run_job("test", find(nodes.objects, "Pod"))[0] == 0
 
-    nodes.objects = given + render({"extraConfig": "jetstream { max_flie: 1GB }"})
+    nodes.objects = given + render({"extraConfig": "jetstream { max_flie: 1GB }", "waitSeconds": 0})
     status, said = nodes.run_job("wrong", job(nodes.objects, "check"))
     assert status == 1
     assert "max_flie" in said
@@ -331,10 +338,38 @@ def test_the_jobs_restore_a_backup_and_salvage_a_volume(engine, rootfs):
     login(nodes.pods[0], "ocis", password).api("STREAM.DELETE.CHECK")
     assert nodes.run_job("backups", job(jobs, "restore"))[0] == 0
     assert login(nodes.pods[0], "ocis", password).api("STREAM.INFO.CHECK")["state"]["messages"] == 1
-    assert nodes.run_job("gannet-0", job(jobs, "salvage"))[0] != 0, "the node still runs"
+    impatient = render({"replicas": 1, "waitSeconds": 0, **switched_on})
+    assert nodes.run_job("gannet-0", job(impatient, "salvage"))[0] != 0, "the node still runs"
+    salvage = Pod(nodes, "gannet-0", job(jobs, "salvage")).container
     nodes.pods[0].container.kill()
-    status, said = nodes.run_job("gannet-0", job(jobs, "salvage"))
+    assert salvage.process.wait(120) == 0, salvage.log()
+
+
+def test_fronts_and_tools_verify_one_name_and_the_test_waits(env, engine, rootfs):
+    values = {"replicas": 1, "front": {"accounts": ["ocis"]}, "backup": {"enabled": True}}
+    objects = render({**values, "tls": {"clients": {"secretName": "clients"}}})
+    nodes = StatefulSet(engine, rootfs)
+    nodes.objects = [tls_secret(certs.Authority(env.folder), "clients", ["gannet.files.svc"]), *objects]
+    test = Pod(nodes, "test", find(objects, "Pod")).container
+    servers.eventually(lambda: "gannet doctor" in test.log(), 60, "a first try")
+    nodes.apply(nodes.objects)
+    assert test.process.wait(120) == 0, test.log()
+    nodes.replace_front("gannet-front-ocis")
+    status, said = nodes.run_job("backup", find(objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"])
     assert status == 0, said
+    nodes.local["gannet-front-ocis"].container.kill()
+    servers.eventually(lambda: nodes.run_job("missing", find(objects, "Pod"))[0] == 1, 60, "a failing test", every=2)
+
+
+def test_the_fronts_dial_the_service_unless_their_release_cannot():
+    def hub(values):
+        objects = render({"front": {"accounts": ["ocis"]}, **values})
+        assert 7422 in [port["port"] for port in find(objects, "Service", "gannet")["spec"]["ports"]]
+        variables = find(objects, "DaemonSet")["spec"]["template"]["spec"]["containers"][0]["env"]
+        return next(variable["value"] for variable in variables if variable["name"] == "GANNET_HUB")
+
+    assert hub({}) == hub({"replicas": 5}) == "nats://gannet.files.svc:7422"
+    assert hub({"image": {"tag": "0.3.0"}}).count(":7422") == 3
 
 
 def test_a_new_account_works_without_a_restart(engine, rootfs):

@@ -208,7 +208,8 @@ class StatefulSet:
         """Starts a pod of the DaemonSet, and then stops the one before it, as a rolling update with a surge does."""
         old, template = self.local.get(name), find(self.objects, "DaemonSet", name)["spec"]["template"]
         new = Pod(self, f"{name}-{len(self.engine.containers)}", template)
-        servers.eventually(lambda: new.probe("readinessProbe"), 60, new.name, every=0.1)
+        for kind in ("startupProbe", "readinessProbe"):
+            servers.eventually(lambda kind=kind: new.probe(kind), 60, new.name, every=0.1)
         self.local[name] = new
         self.publish_names()
         if old:

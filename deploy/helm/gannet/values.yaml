@@ -30,7 +30,7 @@ accounts:
   #   maxBytesPerSecond: 10Mi
 
 # A front on each Kubernetes node keeps an ocis working when a machine of the cluster is lost. The fronts must run
-# wherever that ocis runs. With tls.clients, the same conditions hold as for the backup.
+# wherever that ocis runs.
 front:
   accounts: [] # For example [ocis].
   token: false # The fronts log in at the nodes with a service-account token instead of the password.
@@ -56,7 +56,7 @@ auth:
 # Secrets with tls.crt and tls.key, and ca.crt where noted. Renewed certificates are used without a restart.
 tls:
   clients:
-    secretName: ""
+    secretName: "" # The certificate must name FULLNAME.NAMESPACE.svc. Fronts, Jobs and `helm test` need ca.crt.
     verify: false # Require a client certificate that ca.crt has signed.
     allowPlain: false # Also accept clients without TLS.
   cluster:
@@ -79,6 +79,9 @@ extraConfig: ""
 # With extraConfig or policies, a Job checks the config before an installation or upgrade, and stops it if the config is wrong.
 checkConfig: true
 
+# How long `helm test`, a backup and a restore wait for the cluster, and a salvage for its node to stop.
+waitSeconds: 90
+
 # The feature level of the previous version, while you try a new one (deploy/docs/upgrading.md). 0: none.
 maxFeatureLevel: 0
 
@@ -97,7 +100,6 @@ networkPolicy:
         matchLabels: {app.kubernetes.io/name: prometheus}
 
 # Runs `gannet backup` on a schedule, into a volume of its own that outlives the release.
-# With tls.clients, that Secret needs ca.crt, and its certificate must also name *.FULLNAME-nodes.NAMESPACE.svc.
 backup:
   enabled: false
   follow: false # A Deployment that also archives every change, in place of the CronJob.

@@ -72,6 +72,20 @@ app.kubernetes.io/component: server
 {{ if gt (len $name) 57 }}{{ trunc 50 $name }}-{{ sha256sum $name | trunc 6 }}{{ else }}{{ $name }}{{ end }}
 {{- end }}
 
+{{/* The Service's name: the only one that the certificate of tls.clients needs. */}}
+{{- define "gannet.host" -}}
+{{ include "gannet.fullname" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* A front of release 0.3.0 needs an address for each node. */}}
+{{- define "gannet.hub" -}}
+{{- if regexMatch `^v?0\.3\.` (toString .Values.image.tag) }}
+{{- include "gannet.addresses" (list . 7422) }}
+{{- else }}
+{{- include "gannet.host" . }}:7422
+{{- end }}
+{{- end }}
+
 {{/* The nodes' addresses, with commas between. Takes the root and a port. */}}
 {{- define "gannet.addresses" -}}
 {{- $root := first . }}{{ $port := last . }}{{ $name := include "gannet.fullname" $root }}

@@ -11,12 +11,19 @@
 {{- end }}
 
 {{/* The labels and the spec of a pod that runs one tool as the admin. Takes root, name, command and restartPolicy, and
-optionally the claim to mount at /NAME. */}}
+optionally the claim to mount at /NAME, `waits` to start the command when the cluster serves, and `sameNode`. */}}
 {{- define "gannet.toolPod" -}}
 {{- $values := .root.Values }}
 {{- $tls := $values.tls.clients }}
 {{- $addresses := include "gannet.addresses" (list .root 4222) }}
-{{- if include "gannet.earlierImage" .root }}{{ $addresses = splitList "," $addresses | first }}{{ end -}}
+{{- /* The Service leads only to ready pods, so the pods follow: doctor must reach one that is not. */}}
+{{- if not .sameNode }}{{ $addresses = printf "%s:4222,%s" (include "gannet.host" .root) $addresses }}{{ end }}
+{{- $command := .command }}
+{{- if include "gannet.earlierImage" .root }}
+{{- $addresses = include "gannet.addresses" (list .root 4222) | splitList "," | first }}
+{{- else if .waits }}
+{{- $command = concat (list "sh" "-c" `gannet doctor "$GANNET_URL" >/dev/null 2>&1; exec "$@"` "sh") $command }}
+{{- end -}}
 metadata:
   labels: {{- include "gannet.podLabels" (list .root "gannet.backupSelector") | nindent 4 }}
 spec:
@@ -25,16 +32,18 @@ spec:
   containers:
     - name: {{ .name }}
       {{- include "gannet.container" .root | nindent 6 }}
-      command: {{ toJson .command }}
+      command: {{ toJson $command }}
       env:
-        # The first node that answers. A backup is incremental only from the same node as before.
+        # The first address that answers.
         - name: GANNET_URL
           value: {{ ternary "nats" "tls" (empty $tls.secretName) }}://{{ $addresses }}
+        - {name: GANNET_WAIT, value: {{ ternary $values.waitSeconds 90 (hasKey $values "waitSeconds") | int | quote }}}
         - {name: GANNET_USER, value: admin}
         - name: GANNET_PASSWORD
           valueFrom: {secretKeyRef: {name: {{ include "gannet.secretName" .root | quote }}, key: admin}}
         {{- if $tls.secretName }}
         - {name: GANNET_TLSCA, value: /etc/gannet-tls/ca.crt}
+        - {name: GANNET_TLSNAME, value: {{ include "gannet.host" .root }}}
         {{- end }}
         {{- if $tls.verify }}
         - {name: GANNET_TLSCERT, value: /etc/gannet-tls/tls.crt}

@@ -6,6 +6,7 @@
 {{- if .Values.tls.clients.secretName }}{{ $command = concat $command (list "--tlsca" "/etc/gannet-tls/ca.crt") }}{{ end }}
 {{- if .Values.tls.clients.verify }}{{ $command = concat $command (list "--tlscert" "/etc/gannet-tls/tls.crt" "--tlskey" "/etc/gannet-tls/tls.key") }}{{ end }}
 {{- end }}
+{{- /* A backup is incremental only from the same node as before, so it does not dial the Service. */}}
 {{- if .Values.backup.follow }}
 apiVersion: apps/v1
 kind: Deployment
@@ -18,7 +19,7 @@ spec:
   selector:
     matchLabels: {{- include "gannet.backupSelector" . | nindent 6 }}
   template:
-    {{- include "gannet.toolPod" (dict "root" . "name" "backup" "command" (append $command "--follow") "restartPolicy" "Always" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 4 }}
+    {{- include "gannet.toolPod" (dict "root" . "name" "backup" "waits" true "sameNode" true "command" (append $command "--follow") "restartPolicy" "Always" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 4 }}
 {{- else }}
 apiVersion: batch/v1
 kind: CronJob
@@ -32,7 +33,7 @@ spec:
     spec:
       template:
         {{- /* A second attempt resumes the first. */}}
-        {{- include "gannet.toolPod" (dict "root" . "name" "backup" "command" $command "restartPolicy" "OnFailure" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 8 }}
+        {{- include "gannet.toolPod" (dict "root" . "name" "backup" "waits" true "sameNode" true "command" $command "restartPolicy" "OnFailure" "volume" "backup" "claim" (include "gannet.backupClaim" .)) | nindent 8 }}
 {{- end }}
 {{- if not .Values.backup.existingClaim }}
 ---

@@ -51,7 +51,7 @@ spec:
             - {name: GANNET_MAX_PAYLOAD, value: {{ regexFind `[0-9].*` . | quote }}}
             {{- end }}
             - name: GANNET_HUB
-              value: {{ ternary "nats" "tls" (empty $tls.secretName) }}://{{ include "gannet.addresses" (list $ 7422) }}
+              value: {{ ternary "nats" "tls" (empty $tls.secretName) }}://{{ include "gannet.hub" $ }}
             {{- if $front.token }}
             - {name: GANNET_HUB_TOKEN_FILE, value: /etc/gannet-token/token}
             {{- else }}

@@ -1,6 +1,6 @@
 {{- $name := include "gannet.fullname" . }}
-{{- /* helm test: warnings do not fail it. */}}
-{{- $doctor := list "sh" "-c" "gannet doctor \"$GANNET_URL\" || [ $? = 1 ]" }}
+{{- /* helm test: of the warnings, only a missing front fails it, since that front's clients are cut off. */}}
+{{- $doctor := list "sh" "-c" `said=$(gannet doctor "$GANNET_URL"); status=$?; printf "%s\n" "$said"; case $said in *"(front_missing)"*) exit 1;; esac; [ $status -le 1 ]` }}
 {{- $test := include "gannet.toolPod" (dict "root" . "name" "doctor" "command" $doctor "restartPolicy" "Never") | fromYaml }}
 apiVersion: v1
 kind: Pod

@@ -13,8 +13,7 @@ metadata:
   {{- include "gannet.metadata" $ | nindent 2 }}
 spec:
   template:
-    {{- /* Attempts fail until the cluster is up. */}}
-    {{- include "gannet.toolPod" (dict "root" $ "name" "restore" "command" $command "restartPolicy" "Never" "volume" "backup" "claim" (include "gannet.backupClaim" $)) | nindent 4 }}
+    {{- include "gannet.toolPod" (dict "root" $ "name" "restore" "waits" true "command" $command "restartPolicy" "Never" "volume" "backup" "claim" (include "gannet.backupClaim" $)) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- with .Values.salvage }}
@@ -29,7 +28,6 @@ metadata:
   {{- include "gannet.metadata" $ | nindent 2 }}
 spec:
   template:
-    {{- /* Attempts fail until the node has stopped. */}}
     {{- include "gannet.toolPod" (dict "root" $ "name" "salvage" "command" $command "restartPolicy" "Never" "volume" "data" "claim" $claim) | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -11,6 +11,9 @@ spec:
   selector: {{- include "gannet.selector" . | nindent 4 }}
   ports:
     - {name: nats, port: 4222, targetPort: nats, appProtocol: tcp}
+    {{- if include "gannet.hasFronts" . }}
+    - {name: fronts, port: 7422, targetPort: fronts, appProtocol: tcp}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
