@@ -81,7 +81,7 @@ if(sim_sources)
   add_executable(gannet_sim ${sim_sources})
   target_link_libraries(gannet_sim room_cmd test_lib)
   # The backup tools run against simulated nodes: tests/sim/mixed/sim_tool.c.
-  foreach(call connect send recv poll usleep kv_rocks_open_read_only)
+  foreach(call connect send recv poll usleep posix_spawn state_open kv_rocks_open kv_rocks_open_read_only)
     target_link_options(gannet_sim PRIVATE -Wl,--wrap=${call})
   endforeach()
   if(NOT GANNET_SANITIZE)

@@ -285,6 +285,7 @@ int follow_log_run(const struct follow_options *o)
     if (rc == 0) rc = log_archive_open(&f.archive, &f.folder);
     if (rc == 0) rc = log_archive_unlock(&f.archive, true);
     f.sealer.keys = &f.archive.keyring.keys;
+    stopping = 0;
     (void)signal(SIGINT, on_signal);
     (void)signal(SIGTERM, on_signal);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);

@@ -3,7 +3,11 @@
  * The workloads of a seed run their rounds at the same time. Between two phases, nodes crash during
  * a round of acks, which the clients then repeat. Then `gannet backup` runs during a round, all
  * disks are replaced, `gannet restore` runs, and the workloads continue on the restored cluster. No
- * node fails during another round, so every request must be answered. */
+ * node fails during another round, so every request must be answered.
+ *
+ * In half of the seeds, `gannet backup --follow` archives the rounds after the backup, and the
+ * restore is to a random instant in the last of them. In half of those, the nodes hold the previous
+ * feature level until some time between the backup and that instant. */
 #include "tests/sim/mixed/sim_mixed.h"
 
 #include <inttypes.h>
@@ -16,8 +20,9 @@
 
 #define START_NS (15 * NS_PER_S) /* For the cluster to form. */
 #define STEP_NS NS_PER_MS
-#define WORKLOADS 3 /* Of PLAN_WORKLOADS, in one seed. */
-#define ROUNDS 8    /* Of each workload in a phase. */
+#define WORKLOADS 3               /* Of PLAN_WORKLOADS, in one seed. */
+#define ROUNDS 8                  /* Of each workload in a phase. */
+#define ARCHIVE_NS (2 * NS_PER_S) /* For the archive to pass the time of the last answer. */
 #define QUIET_NS (300 * NS_PER_MS)
 /* The bound on a node's work for a round of acks that remove nothing. */
 #define WORK_BASE 2000
@@ -26,6 +31,8 @@
 struct mixed {
     struct js_world world;
     int64_t allowance;
+    bool holds_level;
+    uint64_t busy_ns; /* The last time at which a driver was at work beside a following backup. */
     struct driver *drivers[WORKLOADS];
     struct driver_counts counts;
 };
@@ -41,6 +48,7 @@ static void configure(struct js_node *n)
     broker->users = users;
     broker->user_count = 2;
     broker->no_auth_user = &users[1];
+    broker->held_level = m->holds_level ? LEVEL_NEWEST - 1 : 0;
     n->options.budget_bytes = KIB(64);
     n->options.allowance = m->allowance;
 }
@@ -153,24 +161,80 @@ static void crash_some(struct mixed *m)
     for_all(m, sim_driver_resume);
 }
 
-static void back_up_and_restore(struct mixed *m)
+/* The restored state must be that of the last round at some instant between the two times. */
+static void restore(struct mixed *m, uint64_t from_ns, uint64_t to_ns, uint64_t until_ns)
 {
     struct js_world *w = &m->world;
-    start_rounds(m, PLAN_BACKUP, 1);
-    run_for(m, sim_log_uniform(w->sim, 20 * NS_PER_US, 20 * NS_PER_MS));
-    uint64_t from_ns = w->sim->now_ns;
-    sim_tool_backup(w, any_node(m));
-    uint64_t to_ns = w->sim->now_ns;
     await_drivers(m);
     sim_js_replace_disks(w);
     run_for(m, START_NS);
-    sim_tool_restore(w, any_node(m));
+    sim_tool_restore(w, any_node(m), until_ns);
     for_all(m, sim_driver_connect);
     for (unsigned i = 0; i < WORKLOADS; i++) {
         sim_driver_audit_restored(m->drivers[i], from_ns, to_ns);
     }
     await_drivers(m);
     run_rounds(m, PLAN_READ_ALL, 1);
+}
+
+static uint64_t time_in_round(const struct mixed *m)
+{
+    return sim_log_uniform(m->world.sim, 20 * NS_PER_US, 20 * NS_PER_MS);
+}
+
+static void back_up_and_restore(struct mixed *m)
+{
+    struct js_world *w = &m->world;
+    start_rounds(m, PLAN_BACKUP, 1);
+    run_for(m, time_in_round(m));
+    uint64_t from_ns = w->sim->now_ns;
+    sim_tool_backup(w, any_node(m));
+    restore(m, from_ns, w->sim->now_ns, 0);
+}
+
+static bool rounds_are_archived(void *ctx)
+{
+    struct mixed *m = ctx;
+    forget_lag(&m->world);
+    for (unsigned i = 0; i < WORKLOADS; i++) {
+        if (!sim_driver_idle(m->drivers[i])) m->busy_ns = m->world.sim->now_ns;
+    }
+    return m->world.sim->now_ns > m->busy_ns + ARCHIVE_NS;
+}
+
+static void follow(struct mixed *m, unsigned node)
+{
+    m->busy_ns = m->world.sim->now_ns;
+    sim_tool_follow(&m->world, node, rounds_are_archived, m);
+}
+
+/* Each run of the tool continues the archive, at any node unless the nodes have different keys.
+ * They have keys in every third seed (sim_js.c). */
+static void follow_rounds(struct mixed *m, unsigned node, enum plan_mode mode, unsigned rounds)
+{
+    start_rounds(m, mode, rounds);
+    follow(m, m->world.sim->seed % 3 == 0 ? node : any_node(m));
+}
+
+static void follow_and_restore(struct mixed *m)
+{
+    struct js_world *w = &m->world;
+    unsigned node = any_node(m);
+    follow(m, node);
+    start_rounds(m, PLAN_CONCURRENT, 1);
+    run_for(m, time_in_round(m));
+    sim_tool_backup(w, node);
+    follow(m, node);
+    follow_rounds(m, node, PLAN_CONCURRENT, (unsigned)sim_between(w->sim, 1, ROUNDS / 2));
+    if (m->holds_level) {
+        CHECK_EQ(state_level(w->node[node].node->state), LEVEL_NEWEST - 1);
+        sim_tool_raise_level(w, node);
+        m->holds_level = false;
+    }
+    follow_rounds(m, node, PLAN_CONCURRENT, (unsigned)sim_between(w->sim, 1, ROUNDS / 2));
+    uint64_t until_ns = w->sim->now_ns + time_in_round(m);
+    follow_rounds(m, node, PLAN_BACKUP, 1);
+    restore(m, until_ns, until_ns, until_ns);
 }
 
 static void choose_workloads(struct mixed *m)
@@ -192,6 +256,7 @@ void sim_mixed_run(struct sim *s, unsigned nodes)
                            .log_bytes_max = sim_log_uniform(s, KIB(256), MIB(4)),
                            .calm = true,
                            .configure = configure};
+    m->holds_level = s->seed % 4 == 2;
     m->allowance = (int64_t)sim_log_uniform(s, 8, 256);
     sim_trace(s, "%u nodes, an allowance of %" PRId64, w->nodes, m->allowance);
     sim_js_build(w);
@@ -202,7 +267,7 @@ void sim_mixed_run(struct sim *s, unsigned nodes)
     run_phase(m);
     crash_some(m);
     run_phase(m);
-    back_up_and_restore(m);
+    (s->seed % 4 >= 2 ? follow_and_restore : back_up_and_restore)(m);
     run_phase(m);
     sim_trace(s, "%u operations in %u rounds, %u of them between orders", m->counts.ops,
               m->counts.rounds, m->counts.between_orders);

@@ -4,18 +4,25 @@
 #include <ftw.h>
 #include <limits.h>
 #include <poll.h>
+#include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "broker/auth/backup_right.h"
 #include "cmd/tool/backup/backup_tools.h"
+#include "cmd/tool/backup/follow_log.h"
+#include "cmd/tool/backup/follow_replay.h"
 #include "cmd/tool/tools.h"
+#include "store/state/state.h"
 
 #define STEP_NS (100 * NS_PER_US) /* The world runs this long between two checks of the socket. */
 #define DIAL_NS (2 * NS_PER_S)
 #define READ_BYTES KIB(64)
+#define URL "nats://" TOOL_USER ":" TOOL_USER "@127.0.0.1:4222" /* Never dialled. */
 
 /* A tool has one connection at a time. */
 static struct {
@@ -25,6 +32,8 @@ static struct {
     bool dialling;
     struct writer in, out;
     char dir[PATH_MAX];
+    bool (*done)(void *ctx); /* Ends a following backup; NULL: none runs. */
+    void *ctx;
 } tool;
 
 /* ---- the simulated connection ---- */
@@ -127,6 +136,19 @@ int sim_tool_open_kv(struct env *env,
                      const char *dir,
                      uint64_t cache_bytes,
                      struct kv **out) __asm__("__wrap_kv_rocks_open_read_only");
+int sim_tool_open_copy(struct env *env,
+                       const char *dir,
+                       uint64_t cache_bytes,
+                       struct kv **out) __asm__("__wrap_kv_rocks_open");
+int sim_tool_open_rocks(struct env *env,
+                        const char *dir,
+                        uint64_t cache_bytes,
+                        struct kv **out) __asm__("__real_kv_rocks_open");
+int sim_tool_spawn(pid_t *child) __asm__("__wrap_posix_spawn");
+int sim_tool_open_state(const struct state_options *o,
+                        struct state **out) __asm__("__wrap_state_open");
+int sim_tool_open_real_state(const struct state_options *o,
+                             struct state **out) __asm__("__real_state_open");
 
 int sim_tool_connect(int fd, const struct sockaddr *to, socklen_t bytes)
 {
@@ -175,8 +197,33 @@ ssize_t sim_tool_recv(int fd, void *at, size_t bytes, int flags)
 
 int sim_tool_usleep(useconds_t us)
 {
-    run_world(us * NS_PER_US);
+    if (tool.done == NULL) run_world(us * NS_PER_US);
+    for (uint64_t ns = 0; tool.done != NULL && ns < us * NS_PER_US; ns += NS_PER_MS) {
+        run_world(NS_PER_MS);
+        if (tool.done(tool.ctx)) return raise(SIGTERM);
+    }
     return 0;
+}
+
+int sim_tool_spawn(pid_t *child)
+{
+    *child = 0;
+    return 0;
+}
+
+/* A tool that replays the log is a replica, so it needs the allowance of the nodes. */
+int sim_tool_open_state(const struct state_options *o, struct state **out)
+{
+    struct state_options same = *o;
+    if (tool.world != NULL) same.allowance = tool.world->node[tool.node].options.allowance;
+    return sim_tool_open_real_state(&same, out);
+}
+
+/* A copy of a backup has the files of a simulated node. A trial restore begins without files. */
+int sim_tool_open_copy(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
+{
+    return (access(dir, F_OK) == 0 ? sim_tool_open_kv : sim_tool_open_rocks)(env, dir, cache_bytes,
+                                                                             out);
 }
 
 int sim_tool_open_kv(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
@@ -200,14 +247,32 @@ static void remove_backup(void)
     (void)nftw(tool.dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
-/* Only a trace shows the tool's standard output. */
-static void run_tool(const char *name, int (*tool_main)(int argc, char **argv))
+/* A tool gets its node's key, and can read what the node wrote with the other one. */
+static void set_keys(const char *key)
 {
-    char dir_flag[] = "--dir", server_flag[] = "--server";
-    char url[] = "nats://" TOOL_USER ":" TOOL_USER "@127.0.0.1:4222"; /* Never dialled. */
-    char *argv[] = {dir_flag, tool.dir, server_flag, url, NULL};
-    if (!tool.world->sim->trace) CHECK(freopen("/dev/null", "w", stdout) != NULL);
-    int status = tool_main(4, argv);
+    bool first = key != NULL && strcmp(key, JS_KEY) == 0;
+    CHECK((key != NULL ? setenv("GANNET_STORE_KEY", key, 1) : unsetenv("GANNET_STORE_KEY")) == 0);
+    CHECK(setenv("GANNET_STORE_PREV_KEY", first ? JS_OTHER_KEY : JS_KEY, 1) == 0);
+}
+
+/* Only a trace shows the tool's standard output. */
+static void begin_tool(struct js_world *w, unsigned node)
+{
+    const char *parent = getenv("TMPDIR");
+    tool.node = node;
+    set_keys(w->node[node].options.secrets.key);
+    if (tool.world == w) return;
+    tool.world = w;
+    if (!w->sim->trace) CHECK(freopen("/dev/null", "w", stdout) != NULL);
+    writer_init(&tool.in, READ_BYTES);
+    writer_init(&tool.out, READ_BYTES);
+    snprintf(tool.dir, sizeof tool.dir, "%s/gannet-sim-XXXXXX", parent != NULL ? parent : "/tmp");
+    if (mkdtemp(tool.dir) == NULL)
+        sim_fail(w->sim, "cannot create %s: %s", tool.dir, strerror(errno));
+}
+
+static void end_tool(const char *name, int status)
+{
     disconnect();
     if (status == 0) return;
     remove_backup();
@@ -216,23 +281,46 @@ static void run_tool(const char *name, int (*tool_main)(int argc, char **argv))
 
 void sim_tool_backup(struct js_world *w, unsigned node)
 {
-    const char *parent = getenv("TMPDIR");
-    tool.world = w;
-    tool.node = node;
-    CHECK(setenv("GANNET_STORE_KEY", JS_KEY, 1) == 0);
-    CHECK(setenv("GANNET_STORE_PREV_KEY", JS_OTHER_KEY, 1) == 0);
-    writer_init(&tool.in, READ_BYTES);
-    writer_init(&tool.out, READ_BYTES);
-    snprintf(tool.dir, sizeof tool.dir, "%s/gannet-sim-XXXXXX", parent != NULL ? parent : "/tmp");
-    if (mkdtemp(tool.dir) == NULL)
-        sim_fail(w->sim, "cannot create %s: %s", tool.dir, strerror(errno));
-    run_tool("backup", tool_backup);
+    char dir_flag[] = "--dir", server_flag[] = "--server", url[] = URL;
+    char *argv[] = {dir_flag, tool.dir, server_flag, url, NULL};
+    begin_tool(w, node);
+    end_tool("backup", tool_backup(4, argv));
 }
 
-void sim_tool_restore(struct js_world *w, unsigned node)
+void sim_tool_follow(struct js_world *w, unsigned node, bool (*done)(void *ctx), void *ctx)
 {
-    CHECK(w == tool.world);
-    tool.node = node;
-    run_tool("restore", tool_restore);
+    const struct tool_login login = {
+        .name = "gannet backup", .url = URL, .inbox_prefix = BACKUP_RIGHT_INBOX};
+    const struct follow_options o = {.dir = tool.dir, .login = &login};
+    begin_tool(w, node);
+    tool.done = done;
+    tool.ctx = ctx;
+    int rc = follow_log_run(&o);
+    tool.done = NULL;
+    (void)signal(SIGINT, SIG_DFL);
+    (void)signal(SIGTERM, SIG_DFL);
+    end_tool("backup --follow", backup_exit_status(rc));
+}
+
+void sim_tool_raise_level(struct js_world *w, unsigned node)
+{
+    char server_flag[] = "--server", url[] = URL;
+    char *argv[] = {server_flag, url, NULL};
+    begin_tool(w, node);
+    end_tool("raise-level", tool_level(2, argv));
+}
+
+void sim_tool_restore(struct js_world *w, unsigned node, uint64_t until_ns)
+{
+    struct arena arena = {0};
+    char dir_flag[] = "--dir", server_flag[] = "--server", url[] = URL, until_flag[] = "--until";
+    char until[64];
+    char *argv[] = {dir_flag, tool.dir, server_flag, url, until_flag, until, NULL};
+    snprintf(until, sizeof until, "%s",
+             follow_replay_time(&arena, SIM_WALL_START_NS + (int64_t)until_ns));
+    arena_free(&arena);
+    begin_tool(w, node);
+    set_keys(JS_KEY);
+    end_tool("restore", tool_restore(until_ns != 0 ? 6 : 4, argv));
     remove_backup();
 }
