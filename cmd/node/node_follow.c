@@ -4,12 +4,12 @@
 #include "cmd/node/node_impl.h"
 #include "raft/catchup/archive_pin.h"
 #include "store/base/err.h"
+#include "store/state/stream/restore_rules.h"
 
 #define PIECE_BYTES MIB(1)
 #define NAMES_MAX 2048
-#define COMMIT_NS                                                                                  \
-    (500 * NS_PER_MS) /* Entries that are stamped within this time may yet arrive.                 \
-                       */
+/* Entries that are stamped within this time may yet arrive. */
+#define COMMIT_NS (500 * NS_PER_MS)
 
 /* clang-format off */
 const struct wire_field *const follow_request_fields = WIRE_LIST(
@@ -49,7 +49,10 @@ static void put_names(struct state *state, uint32_t named, struct writer *w)
         if (s == NULL) continue;
         writer_u32(w, s->id);
         writer_text16(w, s->account);
-        writer_text16(w, s->config.name);
+        struct text name = s->config.name;
+        if (stream_restoring(s) && text_ends(name, TEXT(RESTORE_RULES_REPLACEMENT)))
+            name.bytes -= strlen(RESTORE_RULES_REPLACEMENT);
+        writer_text16(w, name);
     }
 }
 

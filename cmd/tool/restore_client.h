@@ -25,7 +25,7 @@ struct restore_request {
     struct text account; /* For the system account; empty for the client's own. */
     int64_t resume;      /* The source stream's time of creation (broker/js/api/restore.c), or 0. */
     struct text limits;  /* The account's limits at the source, for the system account; or empty. */
-    int64_t replaces;    /* The system account may have the stream of this time of creation deleted. */
+    int64_t replaces;    /* The system account may have the stream of this time of creation replaced. */
     bool no_subjects;    /* The stream does not get its name as its subject. */
 };
 

@@ -121,7 +121,6 @@ static void put_kept(struct json_out *j, const struct stream *s, const struct re
         consumers += backup_consumer_lasts(c) && c->created_ns <= b->consumer_ns;
     }
     json_out_bool(j, "counted", true);
-    json_out_u64(j, "last_seq", counts.last);
     json_out_u64(j, "all_messages", counts.msgs);
     json_out_u64(j, "all_consumers", lasting);
     json_out_u64(j, "messages", counts.msgs - later);
@@ -159,16 +158,19 @@ static int deletion_restored(struct api_call *c, const struct apply_result *r)
     return api_end(c);
 }
 
-/* No operator has signed this request, so it never locks out an account that is in use. */
+/* No operator has signed this request, so it never locks out an account that has streams. */
 int api_account_restore_deleted(struct api_call *c)
 {
     struct deleted_body b = {0};
     struct text name = c->tokens[0];
     struct nkey key;
+    struct account_jwt jwt;
     if (!API_DECODE(c, deleted_body, deleted_fields, &b)) return JS_INVALID_JSON;
     if (!nkey_decode(name, &key) || key.kind != 'A' || b.issued < 0 ||
         b.issued > engine_now(c->engine) / (int64_t)NS_PER_S + ACCOUNT_JWT_AHEAD_S_MAX)
         return JS_BAD_REQUEST;
+    if (account_jwt_get(c->engine->o.state, name, &jwt) && jwt.token.bytes == 0)
+        return deletion_restored(c, &(struct apply_result){0}); /* It may still have streams. */
     if (text_equal(name, text_of(c->account->account->name)) ||
         state_stream_count(c->engine->o.state, name) != 0)
         return api_refuse(c, JS_STREAM_GENERAL, "the account is in use");

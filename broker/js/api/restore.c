@@ -12,7 +12,7 @@
  * Two extensions serve Gannet's tools:
  * - ACCOUNT.RESTORE is the same request for the system account, which names the "account". It
  *   may add the account's "limits" at the source: if they are the same here, they do not apply. With
- *   "replaces", a time of creation, it first deletes that stream. "no_subjects" leaves out the
+ *   "replaces", a time of creation, its end replaces that stream. "no_subjects" leaves out the
  *   default subject.
  * - With "resume", the source stream's time of creation, silence or an early empty chunk leave the
  *   unfinished stream in place. A later request with that time continues after its "last_seq". */
@@ -647,11 +647,7 @@ int api_stream_restore(struct api_call *c)
     } else if ((b.account.bytes != 0 || b.resume != 0) && command.level < LEVEL_BACKUP) {
         command.level = LEVEL_BACKUP;
     }
-    if (b.replaces != 0 && s != NULL && s->created_ns == b.replaces) {
-        const struct command_stream_delete deletion = {.stream = s->id};
-        entry_put_stream_delete(propose_open(c->engine->o.group, 64), &deletion);
-        propose_close(c->engine->o.group, NULL);
-    }
+    if (b.replaces != 0 && s != NULL && s->created_ns == b.replaces) command.stream = s->id;
     entry_put_restore(propose_open(c->engine->o.group, b.config.bytes + command.account.bytes + 64),
                       &command);
     return api_propose(c, restore_begun);

@@ -33,12 +33,15 @@ static void put_command(struct writer *w,
 {
     bool purges =
         c->type == COMMAND_STREAM_PURGE || (c->type == COMMAND_PURGE_ON && c->purge.from == 0);
-    if (!c->decoded || (!purges && c->type != COMMAND_STREAM_DELETE)) return;
+    bool replaces =
+        c->type == COMMAND_RESTORE && c->restore.step == RESTORE_BEGIN && c->restore.stream != 0;
+    if (!c->decoded || (!purges && !replaces && c->type != COMMAND_STREAM_DELETE)) return;
     struct archived record = *entry;
     struct writer payload = {0};
-    writer_u32(&payload, purges ? c->purge.stream : c->stream_delete.stream);
+    uint32_t deleted = replaces ? c->restore.stream : c->stream_delete.stream;
+    writer_u32(&payload, purges ? c->purge.stream : deleted);
     writer_text16(&payload, purges ? c->purge.filter : TEXT(""));
-    record.kind = purges ? ARCHIVED_PURGE : ARCHIVED_DELETE;
+    record.kind = purges ? ARCHIVED_PURGE : replaces ? ARCHIVED_REPLACE : ARCHIVED_DELETE;
     record.payload = writer_all(&payload);
     log_record_file_put(w, s, &record);
     writer_free(&payload);
@@ -82,9 +85,10 @@ static void take(struct listing *l, const struct archived *record)
     }
     if (record->index <= l->printed) return; /* It was fetched again after a restart. */
     const char *stream = map_get_u64(&l->names, id);
+    const char *removal = record->kind == ARCHIVED_PURGE ? "purge" : "delete";
     if (l->lines++ == 0) printf("\nDeletes and purges; --until one of these times undoes it:\n");
-    printf("%-30s  %-6s  %s%s%s\n", follow_replay_time(arena, record->time_ns),
-           record->kind == ARCHIVED_PURGE ? "purge" : "delete",
+    printf("%-30s  %-7s %s%s%s\n", follow_replay_time(arena, record->time_ns),
+           record->kind == ARCHIVED_REPLACE ? "replace" : removal,
            stream != NULL ? stream : "a short-lived stream", text[0] != '\0' ? ", subject " : "",
            text);
     l->last = record->index;

@@ -91,9 +91,10 @@ struct replay {
     struct backup_view *view; /* NULL: the files are only read. */
     const struct backup_list *list;
     int64_t until_ns;
-    log_index index;     /* The last entry that was read. */
-    int64_t complete_ns; /* Every change up to this time is applied. */
-    bool reached;
+    log_index index;              /* The last entry that was read. */
+    int64_t complete_ns;          /* Every change up to this time is applied. */
+    bool covered;                 /* A mark or an entry of the time or later was read. */
+    bool reached;                 /* Such an entry was read. */
     char path[BACKUP_PATH_BYTES]; /* The file that was read last. */
     struct progress progress;
 };
@@ -104,7 +105,9 @@ static int take_record(struct replay *r, struct record_file *file, struct archiv
     if (record->index > r->index + entry) return E_CORRUPT;
     if (record->index == r->list->index && record->term != r->list->term) return E_FOREIGN;
     if (record->index < r->index + entry) return 0; /* The backup or the file before has it. */
-    r->reached = record->time_ns >= r->until_ns;
+    /* After a slow commit, or from a node that lags, earlier entries follow a mark. */
+    r->covered |= record->time_ns >= r->until_ns;
+    r->reached = entry && record->time_ns >= r->until_ns;
     if (r->reached) return 0;
     if (entry && r->view != NULL) {
         int rc = log_record_file_unseal(file, &r->archive->keyring.keys, record);
@@ -155,8 +158,8 @@ static int replay_series(struct replay *r)
         if (a->files[i].after > r->index || rc == E_KEY || rc == E_FOREIGN) break;
         rc = replay_file(r, &a->files[i]);
     }
-    if (r->reached || rc == E_NOTFOUND) return 0;
     if (rc == E_KEY) return backup_fail(rc, "%s needs another key", r->path);
+    if (r->covered || rc == E_NOTFOUND) return 0;
     if (rc == E_FOREIGN)
         return backup_fail(rc, "%s does not continue backup %s", r->path, r->list->name);
     /* The last record of the newest file may be being written. */
@@ -181,7 +184,7 @@ static int rebuild(struct replay *r, const char *until, bool *damaged)
     rc = replay_series(r);
     *damaged = latest && rc == E_CORRUPT;
     if (rc != 0 && !*damaged) return rc;
-    if (!latest && !r->reached) return refuse_time(a, "is not in the archive", until);
+    if (!latest && !r->covered) return refuse_time(a, "is not in the archive", until);
     backup_view_settle(r->view);
     printf("Replayed the log from backup %s up to %s\n", r->list->name,
            follow_replay_time(&a->folder->arena, latest ? r->complete_ns : r->until_ns));

@@ -21,6 +21,7 @@ enum archived_kind {
     ARCHIVED_NAME,     /* See follow_events.h. */
     ARCHIVED_DELETE,
     ARCHIVED_PURGE,
+    ARCHIVED_REPLACE,
 };
 
 struct archived {

@@ -12,7 +12,6 @@
 #include "broker/auth/backup_right.h"
 #include "cmd/tool/backup/backup_history.h"
 #include "cmd/tool/backup/backup_tools.h"
-#include "cmd/tool/backup/backup_trial.h"
 #include "cmd/tool/backup/follow_replay.h"
 #include "cmd/tool/backup/restore_kept.h"
 #include "cmd/tool/command_line.h"
@@ -53,19 +52,18 @@ struct job {
 
 struct target {
     uint64_t level, streams, messages, consumers;
-    uint64_t last_seq, all_messages, all_consumers;
+    uint64_t all_messages, all_consumers;
     int64_t created; /* 0 if the stream is absent or unfinished. */
     bool jetstream;
     bool counted; /* `messages` and `consumers` are those of the backup that the stream has. */
     struct text error;
 };
 static const struct json_in_field target_fields[] = {
-    JSON_IN(target, level, U64),         JSON_IN(target, streams, U64),
-    JSON_IN(target, created, I64),       JSON_IN(target, jetstream, BOOL),
-    JSON_IN(target, error, RAW),         JSON_IN(target, counted, BOOL),
-    JSON_IN(target, last_seq, U64),      JSON_IN(target, all_messages, U64),
-    JSON_IN(target, all_consumers, U64), JSON_IN(target, messages, U64),
-    JSON_IN(target, consumers, U64),
+    JSON_IN(target, level, U64),        JSON_IN(target, streams, U64),
+    JSON_IN(target, created, I64),      JSON_IN(target, jetstream, BOOL),
+    JSON_IN(target, error, RAW),        JSON_IN(target, counted, BOOL),
+    JSON_IN(target, all_messages, U64), JSON_IN(target, all_consumers, U64),
+    JSON_IN(target, messages, U64),     JSON_IN(target, consumers, U64),
 };
 static const struct json_in_table target_table = JSON_IN_TABLE(target, target_fields);
 
@@ -210,13 +208,12 @@ static int check_names(const struct job *j)
     return 0;
 }
 
-/* A stream is deleted before its replacement arrives, so that must be known to restore. */
 static int confirm_loss(const struct job *j)
 {
     char answer[8] = "";
     if (j->replaced == 0) return 0;
-    int rc = backup_trial_run(&j->view);
-    if (rc != 0 || !isatty(STDIN_FILENO)) return rc;
+    printf("What a stream takes in until its replacement is complete is lost too\n");
+    if (!isatty(STDIN_FILENO)) return 0;
     printf("Type yes to go on: ");
     (void)fflush(stdout);
     return fgets(answer, sizeof answer, stdin) != NULL && strcmp(answer, "yes\n") == 0 ? 0
@@ -345,6 +342,7 @@ static struct writer config_beside(const struct stream *s, const char *name)
 {
     struct stream copy = *s;
     struct stream_config *c = &copy.config;
+    *c = stream_config_own(&s->config); /* Or encoding would bring back what a policy replaced. */
     c->name = text_of(name);
     c->subject_count = c->mirror_count = c->source_count = 0;
     c->transform_count = c->republish_count = 0;
@@ -354,7 +352,7 @@ static struct writer config_beside(const struct stream *s, const char *name)
     return backup_view_config(&copy);
 }
 
-static int send_records(struct job *j, struct stream *s, stream_seq used)
+static int send_records(struct job *j, struct stream *s)
 {
     struct restore_client *r = &j->restore;
     struct backup_sink sink = {.out = &r->out,
@@ -366,7 +364,7 @@ static int send_records(struct job *j, struct stream *s, stream_seq used)
     int rc = backup_view_records(s, &sink);
     if (rc != 0) return rc;
     /* Messages with a TTL may expire while the rest is still being sent. */
-    backup_put_end(&r->out, used > stream_counts(s).last ? used : stream_counts(s).last,
+    backup_put_end(&r->out, stream_counts(s).last,
                    s->config.allow_msg_ttl ? BACKUP_UNCOUNTED : sink.messages);
     return restore_client_end(r);
 }
@@ -376,8 +374,6 @@ static int send_stream(struct job *j, struct stream *s)
     const char *name = arena_string(&j->folder.arena, target_name(j, s));
     struct target live = {0};
     if (j->replace && ask_target(j, s, &live) != 0) return E_DENIED;
-    /* Clients and mirrors know the sequences of the replaced stream, so none is used again. */
-    stream_seq used = live.created == s->created_ns ? live.last_seq : 0;
     struct account_limits source_limits = state_account_limits(j->view.state, s->account);
     struct writer config = j->as != NULL ? config_beside(s, name) : backup_view_config(s);
     struct writer limits = {0};
@@ -390,7 +386,7 @@ static int send_stream(struct job *j, struct stream *s)
                                       .limits = writer_all(&limits)};
     j->client.error[0] = '\0';
     int rc = restore_client_begin(&j->restore, &j->client, &request);
-    if (rc == 0) rc = send_records(j, s, used);
+    if (rc == 0) rc = send_records(j, s);
     restore_client_free(&j->restore);
     writer_free(&config);
     writer_free(&limits);
@@ -422,8 +418,13 @@ static int restore(struct job *j)
     if (rc != 0 || j->changed != 0) {
         return backup_fail(rc != 0 ? rc : E_EXISTS,
                            "%zu of %zu streams were not restored. Remove the cause, then run this "
-                           "command again with --resume",
-                           v->count + j->changed - restored, v->count + j->changed);
+                           "command again%s",
+                           v->count + j->changed - restored, v->count + j->changed,
+                           j->replace
+                               ? ". The target keeps a stream until its replacement is "
+                                 "complete; if it lacks the space for both, delete the stream"
+                           : j->as != NULL ? ""
+                                           : " with --resume");
     }
     printf("Backup %s is restored: log index %" PRIu64 ", %zu streams sent, %zu already there\n",
            j->list.name, state_at(v->state).index, v->count, j->kept);
@@ -443,7 +444,7 @@ static bool read_words(struct job *j, int argc, char **argv)
          .list = &j->streams},
         {"--as", "NAME", "give that stream's messages this name, without subjects and consumers",
          .text = &j->as},
-        {"--replace", NULL, "delete a stream that the target has, after saying what is lost",
+        {"--replace", NULL, "replace a stream that the target has, after saying what is lost",
          .on = &j->replace},
         {"--no-jwts", NULL, "do not push the account JWTs that the backup has", .on = &j->no_jwts},
         {"--resume", NULL, "continue an interrupted restore: keep the streams that it completed",

@@ -5,6 +5,9 @@
  * end puts its real config in place. broker/js/api/restore.c aborts a restore that breaks off.
  * Records are a client's bytes: what is wrong with them (restore_rules.h) is answered, never fatal.
  *
+ * A restore may name a stream that it replaces. It then fills a stream under another name, and its
+ * end deletes the old stream and takes that one's name. So a failure leaves the old one as it was.
+ *
  * An interest stream may hold messages only for a mirror or source that is restored after it. So
  * the end of a restore does not sweep such a stream. */
 #include <inttypes.h>
@@ -69,11 +72,28 @@ static bool decode(struct apply *a, struct text json, struct stream_config *out)
     return rc == 0;
 }
 
+/* Returns the name under which the stream with this config is filled if it replaces another. */
+static struct text replacement_name(struct stream_config *c)
+{
+    size_t bytes = LIMIT_NAME_BYTES - strlen(RESTORE_RULES_REPLACEMENT);
+    if (c->name.bytes < bytes) bytes = c->name.bytes;
+    while (bytes < c->name.bytes && (c->name.at[bytes] & 0xc0) == 0x80 && bytes != 0) {
+        bytes--; /* The name stays valid UTF-8. */
+    }
+    return text_of(
+        arena_print(&c->decoded.arena, "%.*s" RESTORE_RULES_REPLACEMENT, (int)bytes, c->name.at));
+}
+
 static void restore_begin(struct apply *a, const struct command_restore *c)
 {
     struct stream_config config;
     if (!decode(a, c->config, &config)) return;
-    struct stream *old = state_stream(a->state, c->account, config.name);
+    struct text name = config.name;
+    struct stream *old = state_stream(a->state, c->account, name);
+    if (old != NULL && old->id == c->stream && state_level(a->state) >= LEVEL_RESTORE_BESIDE) {
+        name = replacement_name(&config);
+        old = state_stream(a->state, c->account, name);
+    }
     /* What a node left half filled when it died must not stand in the way. */
     if (old != NULL && old->apply->restoring) {
         apply_stream_drop(a->state, old);
@@ -82,6 +102,7 @@ static void restore_begin(struct apply *a, const struct command_restore *c)
     if (old != NULL) {
         apply_refuse(a, JS_STREAM_NAME_EXIST_RESTORE_FAILED);
     } else if (restore_rules_admit_stream(a, c->account, &config, c->flags) == 0) {
+        config.name = name;
         hold(a->state, &config);
         struct stream *s = apply_stream_make(a->state, c->account, &config);
         s->apply->restoring = true;
@@ -353,6 +374,28 @@ static void settle_consumers(struct stream *s)
     }
 }
 
+/* Deletes the stream with the config's name, and gives the name to its replacement. */
+static void take_place(struct state *state, struct stream *s, const struct stream_config *config)
+{
+    struct stream *old = state_stream(state, s->account, config->name);
+    CHECK(old != s && s->apply->restoring);
+    /* Clients and mirrors know the sequences of the replaced stream, so none is used again. A
+     * mirror has its origin's sequences, and copies those messages again. */
+    if (old != NULL && old->created_ns == s->created_ns && config->mirror_count == 0 &&
+        stream_counts(old).last > stream_counts(s).last)
+        store_skip_to(s->store, stream_counts(old).last);
+    if (old != NULL) apply_stream_drop(state, old);
+    /* The watcher knows streams and consumers by their names, so it gets them as new ones. */
+    WATCH(state, stream_deleted, s);
+    state_unlink_stream(state, s);
+    s->config.name = arena_text(&s->config.decoded.arena, config->name);
+    state_link_stream(state, s);
+    WATCH(state, stream_created, s);
+    for (struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
+        WATCH(state, consumer_created, c);
+    }
+}
+
 /* Consumers came after their messages or before: what they still want is counted now. */
 static void restore_finish(struct apply *a, struct stream *s, struct text json)
 {
@@ -360,10 +403,13 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
     if (!decode(a, json, &config)) return;
     if (state_level(a->state) >= LEVEL_RESTORE_BESIDE && text_starts(json, TEXT(RESTORE_RULES_NO_SUBJECTS)))
         config.subject_count = 0;
-    if (!text_equal(config.name, s->config.name)) {
+    bool replaces = !text_equal(config.name, s->config.name);
+    if (replaces && (state_level(a->state) < LEVEL_RESTORE_BESIDE ||
+                     !text_equal(replacement_name(&config), s->config.name))) {
         apply_refuse(a, JS_STREAM_MISMATCH);
     } else if (restore_rules_admit_stream(a, s->account, &config, s->apply->restore_flags) == 0 &&
                restore_rules_admit_consumers(a, s, &config) == 0) {
+        if (replaces) take_place(a->state, s, &config);
         s->apply->restoring = false;
         s->apply->restore_flags = 0;
         /* apply_stream_change sweeps only a stream whose retention changes. */

@@ -46,3 +46,5 @@ int restore_rules_admit_consumers(struct apply *a,
 
 /* Begins the final config of a stream that is not to get its name as its subject. */
 #define RESTORE_RULES_NO_SUBJECTS "{\"subjects\":[],"
+/* Ends the name that a stream has until it is complete and replaces another. */
+#define RESTORE_RULES_REPLACEMENT "~replacement"

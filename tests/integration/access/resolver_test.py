@@ -271,7 +271,8 @@ def test_a_restore_brings_the_accounts_before_the_streams(env, op):
 
 @pytest.mark.parametrize("known", [False, True])
 def test_a_restore_keeps_a_deleted_account_out(env, op, known):
-    source, admin, issued = op.start(env, 1, "{ type: full, allow_delete: true }")[0], nkeys.Key("U"), int(time.time()) - 10
+    source = op.start(env, 1, "{ type: full, allow_delete: true }")[0]
+    admin, issued = nkeys.Key("U"), int(time.time()) - 10
     for account in (op.a, op.b):
         op.push(source, account, issued=issued)
         op.login(source, account).api("STREAM.CREATE.S", {"name": "S"})
@@ -283,6 +284,7 @@ def test_a_restore_keeps_a_deleted_account_out(env, op, known):
         return backups.tool(env, *words, "--dir", env.folder + "/backup", *login)
 
     tool(source, "backup")
+    tool(source, "restore", "--replace")  # There the deleted account still has its stream.
     target = op.start(env, 1)[0]
     if known:
         op.push(target, op.b, issued=issued)

@@ -6,12 +6,14 @@ import os
 import random
 import re
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
 
 import backups
 import damage
+import injection
 import natsraw
 import planted
 from backups import login, picture, tool, url
@@ -115,6 +117,88 @@ def test_a_purge_is_undone_beside_the_stream_or_in_its_place(env, follower):
     assert client.js_pub("orders.1", b"next")["seq"] == 22
     for wrong in ("2001-01-01T00:00:00Z", "2099-01-01T00:00:00Z", "yesterday", "2027-01-02T03:04:05"):
         assert "Any time from" in follower.restore(node, "--until", wrong, "--stream", "ORDERS", "--as", "X", status=1)
+
+
+def test_a_replacement_that_fails_leaves_the_stream_as_it_was(env, follower):
+    [node] = backups.start(env, "old", config=backups.ACCOUNTS + "jetstream { max_file_store: 3MB }")
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    backups.add_consumer(client, "S", "c")
+    backups.fill(client, "S", 20, 100_000)
+    tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
+    client.js_pub("S", b"later")
+    before = picture(client)
+    assert "lacks the space for both" in follower.restore(node, "--replace", status=1)
+    eventually(lambda: picture(client) == before, 10, "the deletion of the unfinished stream")
+
+
+def test_a_replacement_serves_on_all_nodes_and_can_be_undone(env, follower):
+    nodes = backups.start(env, "old", 3)
+    client = login(nodes[1])
+    backups.add_orders(client)
+    client.api("STREAM.CREATE.MIRROR", {"name": "MIRROR", "mirror": {"name": "ORDERS"}})
+    client.api("STREAM.CREATE.ALL", {"name": "ALL", "sources": [{"name": "ORDERS"}]})
+    eventually(lambda: state(client, "ALL")["messages"] == state(client, "MIRROR")["messages"] == 17, 30)
+    follower.start(nodes)
+    moment, before = follower.moment(), backups.messages(client, "ORDERS")
+    client.api("STREAM.PURGE.ORDERS")
+    client.js_pub("orders.1", b"later")
+    eventually(lambda: state(client, "ALL")["messages"] == state(client, "MIRROR")["messages"] == 18, 30)
+    follower.restore(nodes[0], "--until", moment, "--stream", "ORDERS", "--replace")
+    assert sorted(client.api("STREAM.NAMES")["streams"]) == ["ALL", "MIRROR", "ORDERS"]
+    assert backups.messages(client, "ORDERS") == before
+    for node in nodes:
+        reader = login(node)
+        assert reader.js_pub("orders.1", b"next")["stream"] == "ORDERS"
+        [message] = reader.fetch("ORDERS", "idle", 1)
+        assert message.reply.split(".")[2:4] == ["ORDERS", "idle"]
+        reader.double_ack(message)
+    eventually(lambda: state(client, "ALL")["messages"] == state(client, "MIRROR")["messages"] == 21, 30)
+    client.api("STREAM.PURGE.ORDERS", {"filter": "orders.2"})
+    follower.moment()
+    assert "purge   stream ORDERS of account A, subject orders.2" in follower.listing()
+    replaced = re.search(r"(\S+Z) +replace stream ORDERS of", follower.listing())[1]
+    follower.restore(nodes[0], "--until", replaced, "--stream", "ORDERS", "--as", "LOST")
+    assert state(client, "LOST")["messages"] == 1
+    expected = picture(client)["ORDERS"]
+    nodes[1].stop()
+    assert picture(login(nodes[1].start()))["ORDERS"] == expected
+
+
+def test_replaced_copies_catch_up_with_their_origin(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    client.api("STREAM.CREATE.MIRROR", {"name": "MIRROR", "mirror": {"name": "S"}})
+    client.api("STREAM.CREATE.ALL", {"name": "ALL", "sources": [{"name": "S"}]})
+
+    def publish(total):
+        backups.fill(client, "S", 5, 10)
+        eventually(lambda: state(client, "MIRROR")["messages"] == state(client, "ALL")["messages"] == total, 10)
+
+    publish(5)
+    tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
+    publish(10)
+    follower.restore(node, "--stream", "MIRROR", "--stream", "ALL", "--replace")
+    publish(15)
+
+
+def test_an_entry_that_commits_slowly_is_restored_by_its_own_time(env, follower):
+    node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False)
+    faults = injection.DiskFaults(node)
+    client = login(node.start())
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    follower.start([node])
+    follower.moment()
+    faults.slow_syncs(3000)
+    client.pub("S", b"before the purge")
+    time.sleep(0.3)  # The purge is to have an entry of its own.
+    client.api("STREAM.PURGE.S", timeout=30)
+    faults.slow_syncs(0)
+    follower.moment()
+    purged = re.search(r"(\S+Z) +purge", follower.listing())[1]
+    follower.restore(node, "--until", purged, "--stream", "S", "--as", "OLD")
+    assert state(client, "OLD")["messages"] == 1
 
 
 @pytest.mark.parametrize("cut", [False, True])
