@@ -21,6 +21,7 @@ struct stopped {
     struct backup_folder *folder;
     const char *dir; /* The node's folder `jetstream`. */
     uint64_t before;
+    uint64_t *copied_bytes;
     bool has_keys;
     struct backup_view view;
     int checkpoint_rc;
@@ -47,8 +48,9 @@ static int copy_file(struct env *env, const char *from, const char *to, uint64_t
 
 /* Copies a file into the folder, unless the folder has it already. */
 static int
-take_file(struct backup_folder *f, const char *dir, const char *name, struct backup_file *out)
+take_file(const struct stopped *s, const char *dir, const char *name, struct backup_file *out)
 {
+    struct backup_folder *f = s->folder;
     char path[BACKUP_PATH_BYTES];
     char part[BACKUP_PATH_BYTES];
     struct file_digest digest = {0};
@@ -62,6 +64,7 @@ take_file(struct backup_folder *f, const char *dir, const char *name, struct bac
     backup_folder_path(f, out->digest, ".part", part);
     if (backup_folder_matches(f, path, out->digest)) return 0;
     rc = copy_file(f->env, from, part, out->bytes);
+    *s->copied_bytes += out->bytes;
     if (rc == 0 && !backup_folder_matches(f, part, out->digest)) rc = E_CORRUPT;
     if (rc == 0) rc = f->env->ops->rename(f->env, part, path);
     return rc == 0 ? 0 : backup_fail(rc, "cannot copy %s to %s: %s", from, path, err_text(rc));
@@ -77,10 +80,10 @@ static int take_store(const struct stopped *s, const char *dir, struct backup_li
     if (rc != 0) (void)backup_fail(rc, "cannot read %s: %s", dir, err_text(rc));
     struct backup_file *files = arena_alloc(&f->arena, (names.count + 1) * sizeof *files);
     for (size_t i = 0; rc == 0 && i < names.count; i++) {
-        if (!file_is_litter(names.at[i])) rc = take_file(f, dir, names.at[i], &files[count++]);
+        rc = take_file(s, dir, names.at[i], &files[count++]);
     }
     names_free(&names);
-    if (rc == 0 && s->has_keys) rc = take_file(f, s->dir, KEYRING_NAME, &files[count++]);
+    if (rc == 0 && s->has_keys) rc = take_file(s, s->dir, KEYRING_NAME, &files[count++]);
     out->files = (struct json_in_list){.at = files, .count = count};
     return rc;
 }
@@ -140,10 +143,12 @@ static int take_checkpoint(struct stopped *s, struct backup_list *out)
 int backup_stopped_take(struct backup_folder *f,
                         const char *store_dir,
                         uint64_t before,
-                        struct backup_list *out)
+                        struct backup_list *out,
+                        uint64_t *copied_bytes)
 {
     struct stopped s = {
         .folder = f, .dir = arena_print(&f->arena, "%s/jetstream", store_dir), .before = before};
+    s.copied_bytes = copied_bytes;
     struct backup_list flushed = {.name = store_dir};
     uint64_t bytes = 0;
     s.has_keys =

@@ -8,8 +8,10 @@
 #include "cmd/tool/backup/backup_folder.h"
 
 /* Puts the files into the folder and lists them, without saving the list. The backup ends before
- * the entry `before`, or with the log if that is 0. */
+ * the entry `before`, or with the log if that is 0. Adds the size of the files that the folder
+ * did not have yet to *copied_bytes. */
 NODISCARD int backup_stopped_take(struct backup_folder *f,
                                   const char *store_dir,
                                   uint64_t before,
-                                  struct backup_list *out);
+                                  struct backup_list *out,
+                                  uint64_t *copied_bytes);

@@ -13,8 +13,8 @@
 #include "cluster/recovery/manifest.h"
 #include "cmd/node/node_backup.h"
 #include "cmd/tool/backup/backup_history.h"
-#include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/backup_stopped.h"
+#include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/backup_trial.h"
 #include "cmd/tool/backup/follow_events.h"
 #include "cmd/tool/backup/follow_log.h"
@@ -213,8 +213,9 @@ static int check_encrypted(struct job *j)
     if (has_keys && !clear) return 0;
     /* The variable may only be there to read older backups. */
     if (j->key_file == NULL)
-        return backup_fail(0, "warning: this backup is not encrypted, as %s does not encrypt its store",
-                           j->client.host);
+        return backup_fail(
+            0, "warning: this backup is not encrypted, as %s does not encrypt its store",
+            j->client.host);
     return backup_fail(E_KEY,
                        "a key was given, but %s does not encrypt its store, so the backup would "
                        "not be encrypted either. Nothing was copied. Give the node a key, or make "
@@ -253,7 +254,7 @@ static int take_from_server(struct job *j)
 
 static int take_from_store(struct job *j)
 {
-    int rc = backup_stopped_take(&j->folder, j->store, j->before, &j->list);
+    int rc = backup_stopped_take(&j->folder, j->store, j->before, &j->list, &j->fetched_bytes);
     const struct backup_file *files = j->list.files.at;
     for (size_t i = 0; rc == 0 && i < j->list.files.count; i++) {
         j->progress.total += files[i].bytes;
@@ -360,7 +361,8 @@ static bool read_words(struct job *j, int argc, char **argv)
                              j->every_ns < (int64_t)NS_PER_S))
         return command_line_refuse(&line, "--every needs --follow, and a time such as 6h");
     j->follow &= !once;
-    if (j->store != NULL) return !j->follow || command_line_refuse(&line, "--follow needs a server");
+    if (j->store != NULL)
+        return !j->follow || command_line_refuse(&line, "--follow needs a server");
     if (j->before != 0) return command_line_refuse(&line, "--before needs --store");
     if (backs_up && !tool_options_finish(&j->login, true)) return false;
     return !backs_up || j->login.url != NULL || command_line_refuse(&line, "give --server");

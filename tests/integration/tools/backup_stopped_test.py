@@ -1,6 +1,7 @@
 """`gannet backup --store` backs up a stopped node."""
 
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -30,7 +31,8 @@ def test_a_killed_node_is_backed_up_with_its_log_and_stays_unchanged(env, size, 
     files = contents(node.store)
 
     backups.tool(env, *back_up, *wrong, status=78)
-    backups.tool(env, *back_up, *right)
+    total, fetched = re.search(r"(\d+) bytes, (\d+) fetched", backups.tool(env, *back_up, *right)).groups()
+    assert int(fetched) > int(total) // 2 > 0
     assert contents(node.store) == files
     backups.tool(env, "backup", "verify", "--dir", folder, *right)
     [target] = backups.start(env, "target")
