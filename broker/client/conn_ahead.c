@@ -46,12 +46,13 @@ static void resume(struct sock *s)
 static void close_later(struct sock *s)
 {
     struct conn *c = s->owner;
-    env_defer(c->listener->o.env, &c->ahead.closed);
+    if (!c->ahead.reported) env_defer(c->listener->o.env, &c->ahead.closed);
 }
 
 static void report_closed(struct env_defer *d)
 {
     struct conn_ahead *a = CONTAINER_OF(d, struct conn_ahead, closed);
+    a->reported = true;
     conn_closed(&a->stand_in, a->rc, false);
 }
 

@@ -16,6 +16,7 @@ struct conn_ahead {
     bool reading;      /* The socket's next bytes go to the queue. */
     struct sock stand_in;
     struct env_defer closed; /* Reports the end of `stand_in`. */
+    bool reported;           /* Like a real socket, it reports its end once. */
     int rc;                  /* As the real socket has ended. */
 };
 

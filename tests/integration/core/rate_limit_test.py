@@ -128,3 +128,22 @@ def test_a_slowed_link_slows_its_publishers_and_stays_up(env, own):
     assert waited
     eventually(lambda: direct.api("STREAM.INFO.S")["state"]["last_seq"] == before + count, 60)
     assert edge.json("/varz")["slow_consumer_stats"]["leafs"] == 0
+
+
+def test_a_slowed_client_that_has_left_with_many_subscriptions_is_closed_once(env):
+    env.only_gannet()
+    none = {"account": "max_payload: -1", "user": "max_msgs_per_second: -1"}
+    node = env.server(start=False).configure(CONFIG.format(**{**none, "user": "max_msgs_per_second: 1"})).start()
+    sender = node.login("a")
+    subs = b"".join(b"SUB s.%d %d\r\n" % (number, number) for number in range(50_000))
+    sender.send(b"PUB s 0\r\n\r\n" * 30 + subs)
+    eventually(lambda: fcntl.ioctl(sender.sock, termios.TIOCOUTQ, bytes(4)) == bytes(4), what="an empty send queue")
+    sender.close()
+    node.reload(CONFIG.format(**none))
+
+    def closed():
+        return [one["cid"] for one in node.json("/connz?state=closed&auth=1")["connections"] if one["in_msgs"] == 30]
+
+    eventually(closed, 30)
+    eventually(lambda: node.json("/varz")["subscriptions"] < 1000, 30)
+    assert len(closed()) == 1
