@@ -45,6 +45,7 @@ struct account {
     uint64_t rate_pauses; /* Times that a rate limit has paused one of its connections. */
     uint64_t log_holds;   /* Times that one has waited for the log (broker/client/shares.h). */
     uint64_t slow_consumers;
+    uint64_t pull_bytes; /* The memory of its pull requests on this node. */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes;
     int64_t max_leafs;        /* Accepted leaf links in the cluster; -1: unlimited. */
     bool js_behind_leaf;      /* default_js_domain leads its $JS.API over a leaf link. */

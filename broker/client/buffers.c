@@ -256,6 +256,12 @@ bool buffers_may_read_ahead(struct conn *c)
     return !exceeds(c->listener, 2 * c->buffers.pool->meter.bytes, USE_TIGHT);
 }
 
+/* Subscriptions last, so they have a limit of their own, and do not slow the account's messages. */
+bool buffers_may_subscribe(const struct conn *c)
+{
+    return router_account_bytes(c->account) < budget_of(c->listener);
+}
+
 /* One message is admitted whatever its size, so that an account never waits for itself. But while
  * the queue for the log is full, each connection would add one message to it before it is held. */
 static bool large_fits(const struct conn *c, size_t bytes)

@@ -63,6 +63,8 @@ void buffers_enforce(struct conn *c);
 size_t buffers_read_bytes(struct conn *c);
 /* Returns whether the connection may read ahead of its rate limit. */
 bool buffers_may_read_ahead(struct conn *c);
+/* Returns false if the subscriptions of the connection's account take as much as the budget. */
+bool buffers_may_subscribe(const struct conn *c);
 /* Returns true if the connection may allocate that much for a message. Otherwise it pauses the
  * connection, and calls conn_continue_large when the memory is free. */
 bool buffers_admit_large(struct conn *c, size_t bytes);

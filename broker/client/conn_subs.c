@@ -218,9 +218,10 @@ static bool sub_has_room(struct sub *sub)
 
 static struct conn_sub *sub_new(struct conn *c, const struct parser_op *op)
 {
-    struct conn_sub *s =
-        check_alloc(sizeof *s + op->subject.bytes + op->queue.bytes + op->sid.bytes);
+    size_t bytes = sizeof(struct conn_sub) + op->subject.bytes + op->queue.bytes + op->sid.bytes;
+    struct conn_sub *s = check_alloc(bytes);
     char *to = s->bytes;
+    s->sub.bytes = (uint32_t)bytes;
     s->sub.subject = text_copy_to(&to, op->subject);
     s->sub.queue = text_copy_to(&to, op->queue);
     s->sid = text_copy_to(&to, op->sid);
@@ -278,7 +279,7 @@ void conn_subs_add(struct conn *c, const struct parser_op *op)
         error_denied(c, op->subject, op->queue);
         return;
     }
-    if (c->sub_count >= subs_limit(c)) {
+    if (c->sub_count >= subs_limit(c) || !buffers_may_subscribe(c)) {
         refusals_add(proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
         conn_refuse(c, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
         return;

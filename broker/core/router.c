@@ -141,6 +141,12 @@ void router_subscribe(struct router *r, struct sub *s)
     if (s->account->leaf != NULL) s->account->leaf->subscribed(s->account->leaf, s, 1);
 }
 
+uint64_t router_account_bytes(const struct account *a)
+{
+    const struct account_router *ar = a->router;
+    return ar == NULL ? 0 : ar->trie.bytes;
+}
+
 static void matches_forget(struct matches *m, const struct sub *s)
 {
     for (size_t i = 0; i < m->sub_count; i++) {

@@ -83,6 +83,7 @@ struct sub {
     uint64_t sid_msgs, max_msgs; /* delivered; UNSUB max, 0: none */
     void *trie; /* router's own */
     uint32_t trie_index;
+    uint32_t bytes; /* The subscriber's memory for it, for router_account_bytes. May be 0. */
 };
 
 struct router_options {
@@ -104,6 +105,8 @@ void router_free(struct router *r);
 /* Subject rules are the caller's to check (subject_valid). */
 void router_subscribe(struct router *r, struct sub *s);
 void router_unsubscribe(struct router *r, struct sub *s); /* harmless when not subscribed */
+/* Returns about how much memory the account's subscriptions take, with those of other nodes. */
+uint64_t router_account_bytes(const struct account *a);
 
 /* Delivers to all plain subscriptions and to one member of each queue group. Every member has the same chance,
  * on whatever node it is.

@@ -4,7 +4,19 @@
 
 #include "store/base/array.h"
 
+#define OVERHEAD_BYTES 112 /* Of a node or a group: its slots in maps and arrays, and malloc's. */
+
 /* ---- nodes and bags ---- */
+
+static size_t node_bytes(const struct trie_node *n)
+{
+    return sizeof *n + n->token.bytes + OVERHEAD_BYTES;
+}
+
+static size_t group_bytes(const struct trie_bag *bag)
+{
+    return sizeof *bag + sizeof(struct map) + bag->queue.bytes + OVERHEAD_BYTES;
+}
 
 static struct text node_key(const void *value)
 {
@@ -22,6 +34,7 @@ node_new(struct subject_trie *t, struct trie_node *parent, struct text token)
     n->plain.node = n;
     list_init(&n->groups);
     list_push_back(&t->nodes, &n->in_trie);
+    t->bytes += node_bytes(n);
     return n;
 }
 
@@ -42,8 +55,9 @@ static struct text bag_key(const void *value)
 }
 
 /* Frees a node that has no queue groups, without a look at its parent. */
-static void node_release(struct trie_node *n)
+static void node_release(struct subject_trie *t, struct trie_node *n)
 {
+    t->bytes -= node_bytes(n);
     list_remove(&n->in_trie);
     if (n->by_queue != NULL) map_free(n->by_queue);
     free(n->by_queue);
@@ -54,7 +68,7 @@ static void node_release(struct trie_node *n)
 }
 
 /* Frees n alone; its parent may be empty then. */
-static void node_free(struct trie_node *n)
+static void node_free(struct subject_trie *t, struct trie_node *n)
 {
     struct trie_node *parent = n->parent;
     if (parent->star == n) {
@@ -64,11 +78,12 @@ static void node_free(struct trie_node *n)
     } else {
         map_take(&parent->children, n->token);
     }
-    node_release(n);
+    node_release(t, n);
 }
 
-static void bag_free(struct trie_bag *bag)
+static void bag_free(struct subject_trie *t, struct trie_bag *bag)
 {
+    t->bytes -= group_bytes(bag);
     (void)map_take(bag->node->by_queue, bag->queue);
     list_remove(&bag->in_node);
     free(bag->subs);
@@ -77,19 +92,19 @@ static void bag_free(struct trie_bag *bag)
 }
 
 /* A queue's bag goes when it is empty; a plain one is part of its node. */
-static void bag_shrink(struct trie_bag *bag)
+static void bag_shrink(struct subject_trie *t, struct trie_bag *bag)
 {
-    if (bag->queue.bytes != 0 && bag_is_empty(bag)) bag_free(bag);
+    if (bag->queue.bytes != 0 && bag_is_empty(bag)) bag_free(t, bag);
 }
 
 /* Frees the bag and the nodes above it, as far as they are empty. */
 static void bag_prune(struct subject_trie *t, struct trie_bag *bag)
 {
     struct trie_node *n = bag->node;
-    bag_shrink(bag);
+    bag_shrink(t, bag);
     while (n != t->root && node_is_empty(n)) {
         struct trie_node *parent = n->parent;
-        node_free(n);
+        node_free(t, n);
         n = parent;
     }
 }
@@ -113,6 +128,7 @@ node_group_new(struct subject_trie *t, struct trie_node *n, struct text queue)
     bag->node = n;
     list_push_back(&n->groups, &bag->in_node);
     map_put(n->by_queue, bag);
+    t->bytes += group_bytes(bag);
     return bag;
 }
 
@@ -129,8 +145,8 @@ void subject_trie_free(struct subject_trie *t)
 {
     LIST_FOREACH_SAFE (struct trie_node, n, &t->nodes, in_trie) {
         LIST_FOREACH_SAFE (struct trie_bag, bag, &n->groups, in_node)
-            bag_free(bag);
-        node_release(n);
+            bag_free(t, bag);
+        node_release(t, n);
     }
     free(t->frontier);
     free(t->frontier_next);
@@ -187,6 +203,7 @@ void subject_trie_add(struct subject_trie *t, struct trie_bag *bag, struct sub *
     bag->subs[bag->sub_count++] = s;
     bag->engine += s->kind == SUB_ENGINE;
     bag->clients += s->kind == SUB_CLIENT || s->kind == SUB_SYSTEM;
+    t->bytes += s->bytes;
     t->sub_count++;
     t->insert_count++;
 }
@@ -201,6 +218,7 @@ void subject_trie_remove(struct subject_trie *t, struct sub *s)
     s->trie = NULL;
     bag->engine -= s->kind == SUB_ENGINE;
     bag->clients -= s->kind == SUB_CLIENT || s->kind == SUB_SYSTEM;
+    t->bytes -= s->bytes;
     t->sub_count--;
     t->remove_count++;
     bag_prune(t, bag);
@@ -230,14 +248,14 @@ bool subject_trie_peer(struct subject_trie *t, struct trie_bag *bag, node_id pee
     return changed;
 }
 
-static void node_forget_peer(struct trie_node *n, node_id peer)
+static void node_forget_peer(struct subject_trie *t, struct trie_node *n, node_id peer)
 {
     struct trie_peer *p = bag_peer(&n->plain, peer);
     if (p != NULL) *p = n->plain.peers[--n->plain.peer_count];
     LIST_FOREACH_SAFE (struct trie_bag, bag, &n->groups, in_node) {
         p = bag_peer(bag, peer);
         if (p != NULL) *p = bag->peers[--bag->peer_count];
-        bag_shrink(bag);
+        bag_shrink(t, bag);
     }
 }
 
@@ -248,8 +266,8 @@ void subject_trie_peer_gone(struct subject_trie *t, node_id peer)
     while (at != &t->nodes.head) {
         struct trie_node *n = CONTAINER_OF(at, struct trie_node, in_trie);
         at = at->prev;
-        node_forget_peer(n, peer);
-        if (n != t->root && node_is_empty(n)) node_free(n);
+        node_forget_peer(t, n, peer);
+        if (n != t->root && node_is_empty(n)) node_free(t, n);
     }
 }
 

@@ -40,6 +40,7 @@ struct subject_trie {
     struct trie_node *root;
     struct list nodes;
     uint64_t sub_count, insert_count, remove_count;
+    uint64_t bytes; /* An estimate of its memory, with that of its subscriptions. */
     struct trie_node **frontier, **frontier_next; /* scratch of subject_trie_match */
     struct trie_bag **found;
     size_t frontier_max, frontier_next_max, found_max;

@@ -68,6 +68,7 @@ LIMITS = {
         ("store/state/config/consumer_fields.c", "DESCRIPTION_BYTES_MAX", "description of a consumer"),
         ("store/state/config/stream_fields.c", "METADATA_BYTES_MAX", "metadata of a stream"),
         ("store/state/config/consumer_fields.c", "METADATA_BYTES_MAX", "metadata of a consumer"),
+        ("broker/js/consumer/pull.c", "PULL_ACCOUNT_BYTES", "waiting pull requests of an account, on each node"),
         ("broker/js/api/multi_last.h", "DIRECT_MULTI_MAX", "subjects in the answer to one `multi_last` get"),
         ("broker/js/api/api_stream.c", "INFO_DELETED_MAX", "gaps of a stream whose info is asked to list them"),
         ("broker/js/common/js.h", "JS_TRANSFERS_MAX", "running stream backups of an account on a node; also restores"),

@@ -31,6 +31,7 @@
 /* Without acks a late message is taken back, so short pulls would never get one from slow disks. */
 #define PULL_LAST_NO_ACKS_NS (800 * NS_PER_MS)
 #define PULL_ABSENT_NS (10 * NS_PER_S) /* a client that reconnects comes back to its requests */
+#define PULL_ACCOUNT_BYTES MIB(64) /* The requests of one account, whatever max_waiting is. */
 
 enum pull_state {
     PULL_STATE_WAITING,   /* The leader knows the request, or is about to be told. */
@@ -122,9 +123,15 @@ static void pull_move(struct pull_request *p, enum pull_state next)
     ++*pull_counted(p);
 }
 
+static size_t pull_bytes(const struct pull_request *p)
+{
+    return sizeof *p + p->inbox.bytes + p->watch.subject.bytes;
+}
+
 static void pull_free(struct pull_request *p)
 {
     struct engine *e = p->consumer->engine;
+    p->account->pull_bytes -= pull_bytes(p);
     (void)map_take_u64(&e->pulls, p->asked.id);
     list_remove(&p->tie.node);
     front_request_release(p->request);
@@ -327,6 +334,7 @@ pull_new(struct js_consumer *jc, struct account *a, struct text inbox, const str
     if (p->heartbeat_ns != 0) wheel_start_in(e->wheel, &p->heartbeat, p->heartbeat_ns);
     list_push_back(&jc->client.pulls, &p->in_consumer);
     jc->client.pull_count++;
+    a->pull_bytes += pull_bytes(p);
     map_put_u64(&e->pulls, p->asked.id, p);
     return p;
 }
@@ -368,19 +376,10 @@ static bool is_consumer(const void *ctx, const struct js_consumer *jc)
     return ctx == jc;
 }
 
-/* Returns what is left of a limit, but at least 1, since 0 means no limit. */
-static int64_t left_of(int64_t limit, uint64_t used)
-{
-    if (limit <= 0) return limit;
-    return used < (uint64_t)limit ? limit - (int64_t)used : 1;
-}
-
 /* Takes off what a front's pull has got, and how long it has waited, before it came here. */
 static void pull_continue(struct js_consumer *jc, struct front_request *r, struct pull_body *b)
 {
-    b->batch = left_of(b->batch, r->progress.count);
-    b->max_bytes = left_of(b->max_bytes, r->progress.position);
-    b->expires = left_of(b->expires, r->age_ns);
+    pull_body_reduce(b, r->progress.count, r->progress.position, r->age_ns);
     front_request_progress(r, r->progress);
     struct recall_span span = {r->epoch->lost_after, r->epoch->recalled_until, false};
     if (r->again) recall_guess(jc->engine, r->epoch, span, is_consumer, jc);
@@ -401,6 +400,7 @@ void pull_request(struct js_consumer *jc,
         return;
     }
     const char *status = pull_body_read(&jc->consumer->config, &j, body, &b);
+    if (status == NULL && a->pull_bytes >= PULL_ACCOUNT_BYTES) status = pull_texts[PULL_MAX_WAITING];
     if (status != NULL) {
         engine_status(e, a, inbox, "%s", status);
     } else if (!pull_too_many(jc)) {

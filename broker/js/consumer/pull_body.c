@@ -75,3 +75,17 @@ const char *pull_body_read(const struct consumer_config *c,
     const char *status = pull_refused(c, out, arena);
     return status != NULL || !json ? status : pull_group_refused(c, out);
 }
+
+/* Returns what is left of a limit, but at least 1, since 0 means no limit. */
+static int64_t left_of(int64_t limit, uint64_t used)
+{
+    if (limit <= 0) return limit;
+    return used < (uint64_t)limit ? limit - (int64_t)used : 1;
+}
+
+void pull_body_reduce(struct pull_body *b, uint64_t msgs, uint64_t bytes, uint64_t waited_ns)
+{
+    b->batch = left_of(b->batch, msgs);
+    b->max_bytes = left_of(b->max_bytes, bytes);
+    b->expires = left_of(b->expires, waited_ns);
+}

@@ -16,3 +16,5 @@ const char *pull_body_read(const struct consumer_config *c,
                            struct arena *arena,
                            struct text body,
                            struct pull_body *out);
+/* Subtracts what the request has already received, and the time that it has waited. */
+void pull_body_reduce(struct pull_body *b, uint64_t msgs, uint64_t bytes, uint64_t waited_ns);

@@ -108,6 +108,21 @@ def test_jetstream_waits_for_a_stalled_reader_and_keeps_the_order(env, size):
     assert node.json("/varz")["slow_consumers"] == 0
 
 
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_pull_without_acks_from_an_interest_stream_waits_for_its_reader(env, size):
+    nodes = start(env, size)
+    admin = filled(nodes[0], retention="interest")
+    consumer(admin, "S", "C", ack_policy="none")
+    backups.fill(admin, "s.a", COUNT, SIZE)
+    node = nodes[0] if size == 1 else next(node for node in nodes if node.meta()["leader"] != node.name)
+    sub = pull(stalled(node), "C")
+    eventually(lambda: max(pending(node)) > MIB, 30)
+    for _ in range(30):  # Rounds through the log, in which the node could have sent more.
+        admin.js_pub("s.a")
+    assert info(admin, "S", "C")["num_pending"] > COUNT // 2
+    assert sequences(sub.take(COUNT, 60)) == list(range(1, COUNT + 1))
+
+
 def test_a_stalled_worker_does_not_hold_up_the_others(env):
     [node] = start(env)
     admin = filled(node)
@@ -197,6 +212,44 @@ def test_a_thousand_clients_fit_into_a_container_of_512_mib(env, misbehave):
     for _ in range(100):
         other.js_pub("s.a", bytes(100_000), timeout=30)
     assert node.figure("status", "VmHWM") * 1024 < 400 * MIB
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["SUB {0}" + ".a" * 1000 + " x{0}", "SUB a {0}" + "q" * 4000 + " x{0}", "SUB a {0}" + "x" * 4000],
+    ids=["deep subjects", "long groups", "long ids"],
+)
+def test_subscriptions_are_refused_before_they_take_too_much_memory(env, line):
+    [node] = start(env)
+    client, other = node.login("a", "a"), backups.login(node, "b")
+    count = 300 if ".a" in line else 10000
+    client.send("".join(line.format(number) + "\r\n" for number in range(count)).encode())
+    client.flush(60)
+    assert "maximum subscriptions exceeded" in client.errors[0].lower()
+    assert count // 4 < count - len(client.errors) < count
+    make(other)
+    client.close()
+    eventually(lambda: node.json("/varz")["subscriptions"] < 100, 30)
+    make(backups.login(node))
+
+
+def test_waiting_pulls_are_refused_before_they_take_too_much_memory(env):
+    [node] = start(env)
+    client, other = filled(node), backups.login(node, "b")
+    make(other)
+    for one in client, other:
+        consumer(one, "S", "C", max_waiting=10**9)
+    inbox, count = client.sub("inbox.*"), 10000
+    for number in range(count):
+        client.pub("$JS.API.CONSUMER.MSG.NEXT.S.C", "1", f"inbox.{number}" + "x" * 3900)
+    assert inbox.next(60).status == 409
+    assert count // 2 < info(client, "S", "C")["num_waiting"] < count
+    other.js_pub("s.a")
+    assert len(other.fetch("S", "C", 1, timeout=30)) == 1
+    client.api("CONSUMER.DELETE.S.C", timeout=30)
+    consumer(client, "S", "C")
+    client.js_pub("s.a")
+    assert len(client.fetch("S", "C", 1, timeout=30)) == 1
 
 
 def test_a_payload_that_many_subscribers_share_counts_once(env):
