@@ -454,6 +454,7 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
     if (text_equal(word, TEXT("OPEN"))) return take_open(h, r);
     if (text_equal(word, TEXT("MARKS"))) return take_marks(h, r);
     h->said_bye |= text_equal(word, TEXT("BYE"));
+    link->lame_duck |= h->said_bye; /* The end of the link is then no cause for a warning. */
     if (text_equal(word, TEXT("ALIVE")) || text_equal(word, TEXT("BYE"))) return true;
     if (text_equal(word, TEXT("GOT")) || text_equal(word, TEXT("FULL")))
         return take_credit(h, word, r);

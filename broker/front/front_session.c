@@ -452,8 +452,10 @@ struct front_session *front_session_new(struct listener *listener, struct accoun
 
 void front_session_goodbye(const struct front_session *s)
 {
-    if (s->queue.clients.link != NULL)
-        leaf_send_extension(s->queue.clients.link, TEXT("BYE"), (struct text){0});
+    LIST_FOREACH (const struct session_link, l, &s->links, node) {
+        if (l->version >= FRONT_VERSION_CHANNELS)
+            leaf_send_extension(l->link, TEXT("BYE"), (struct text){0});
+    }
 }
 
 void front_session_free(struct front_session *s)

@@ -419,6 +419,9 @@ void leaf_handshake_info(struct leaf_link *link, const struct parser_op *op)
         }
         /* Only a hub that has passed the TLS handshake and the login may name further addresses. */
         link->nodes = g.hello.nodes;
+        /* Release 0.3.0 does not count its nodes. When one leaves, a front looks for a second. */
+        if (link->nodes == 0 && leaves && link->remote != NULL && link->remote->nodes == 0)
+            link->nodes = 2;
         if (link->was_up && link->state != LEAF_DOWN && g.leafnode_urls.count + link->nodes != 0)
             leaf_dial_informed(link, g.leafnode_urls.at, g.leafnode_urls.count);
         if (leaves && link->state != LEAF_DOWN && x->moved != NULL) x->moved(x->ctx, link);

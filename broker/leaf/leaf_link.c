@@ -35,6 +35,11 @@ static void explain(struct leaf_link *link, const char *why)
         conn_complain(link->conn, "Leafnode connection refused: %s", why);
         return;
     }
+    if (link->was_up && (link->lame_duck || c->listener->lame_duck)) {
+        LOG(INF, "%s - lid:%llu - Leafnode connection to \"%.100s\" closed for a planned stop",
+            c->address, (unsigned long long)c->cid, link->name);
+        return;
+    }
     LOG_CODE(WRN, LOG_LEAF_LINK, "%s - lid:%llu - Leafnode connection to \"%.100s\" closed: %s%s",
              c->address, (unsigned long long)c->cid, link->name, why,
              link->dialer == NULL ? "" : "; dialling again");

@@ -342,6 +342,34 @@ def test_a_front_links_to_all_nodes_through_one_address(make_hub, env):
         eventually(linked, WAIT_S, "a link to the restarted node")
 
 
+def test_a_front_behind_one_address_leaves_a_released_node_in_lame_duck_mode(make_hub, env):
+    hub = make_hub(3, more="lame_duck_grace_period: 100s\nlame_duck_duration: 120s", binary=env.released("0.3.0"))
+    ports = [cable.target for cable in hub.cables.values()]
+    with contextlib.closing(fronts.Cable(ports[0], itertools.cycle(ports))) as balancer:
+        front = env.server(name="f", start=False).configure(fronts.front_config([f"127.0.0.1:{balancer.port}"])).start()
+        first = hub.nodes.named(fronts.wait_served(front))
+        first.send_signal(signal.SIGUSR2)
+        eventually(lambda: fronts.wait_served(front) != first.name, WAIT_S, "another node")
+        assert first.running()
+
+
+def test_a_planned_stop_of_a_hub_node_or_a_front_logs_no_warning(make_hub):
+    hub = make_hub(3, more="lame_duck_grace_period: 1s\nlame_duck_duration: 30s")
+    front = hub.front(more="lame_duck_grace_period: 1s\nlame_duck_duration: 30s")
+    eventually(lambda: len(fronts.session_of(front)["links"]) == 3, WAIT_S, "a link to each node")
+    first = hub.nodes.named(fronts.wait_served(front))
+    first.stop(signal.SIGUSR2)
+    front.wait_log(f'connection to "{first.name}" closed')
+    client = front.client()
+    front.send_signal(signal.SIGUSR2)
+    client.close()
+    for node in hub.nodes.others(first):
+        node.wait_log('connection to "f1" closed')
+    lines = [line for node in (front, *hub.nodes) for line in node.log().splitlines()]
+    assert [line for line in lines if "[ERR]" in line or ("[WRN]" in line and f'"{first.name}" closed' in line)] == []
+    assert [line for line in lines if "[WRN]" in line and '"f1" closed' in line] == []
+
+
 def test_an_ordinary_leaf_leaves_a_silent_node_through_one_address(make_hub, env):
     hub = make_hub(3)
     ports = [cable.port for cable in hub.cables.values()]
