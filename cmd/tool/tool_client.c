@@ -425,32 +425,60 @@ static int login_at(struct tool_client *c, const struct tool_login *login, const
     return rc;
 }
 
-static int login_at_any(struct tool_client *c, const struct tool_login *login, struct arena *a)
+size_t tool_client_address_count(const struct tool_login *login)
 {
-    struct server server = {.user = "", .password = ""};
+    size_t count = 1;
+    struct text rest = text_of(login->url);
+    while (tool_options_next_url(&rest).bytes != 0 && rest.bytes != 0) {
+        count++;
+    }
+    return count;
+}
+
+static bool server_at(struct arena *a, const char *urls, size_t place, struct server *out)
+{
+    struct text rest = text_of(urls);
+    *out = (struct server){.user = "", .password = ""};
+    for (size_t i = 0; i <= place; i++) {
+        if (!server_parse(a, tool_options_next_url(&rest), out)) return false;
+    }
+    return true;
+}
+
+static int
+login_at_any(struct tool_client *c, const struct tool_login *login, size_t first, struct arena *a)
+{
+    size_t count = tool_client_address_count(login);
     char errors[sizeof c->error] = "";
-    for (struct text rest = text_of(login->url);;) {
+    for (size_t i = 0;; i++) {
+        struct server server;
         size_t used = strlen(errors);
-        if (!server_parse(a, tool_options_next_url(&rest), &server)) {
+        if (!server_at(a, login->url, (first + i) % count, &server)) {
             *c = (struct tool_client){.fd = -1, .host = "the address"};
             return client_fail(c, E_INVAL, "not nats://[user:password@]host:port", "");
         }
         int rc = login_at(c, login, &server);
+        c->address = (first + i) % count;
         if (rc == 0) return 0;
         (void)snprintf(errors + used, sizeof errors - used, "%s%.1000s", used == 0 ? "" : "; ",
                        c->error);
         memcpy(c->error, errors, sizeof errors);
-        if (rest.bytes == 0) return rc;
+        if (i + 1 == count) return rc;
         tool_client_close(c);
     }
 }
 
-int tool_client_login(struct tool_client *c, const struct tool_login *login)
+int tool_client_login_from(struct tool_client *c, const struct tool_login *login, size_t first)
 {
     struct arena a = {0};
-    int rc = login_at_any(c, login, &a);
+    int rc = login_at_any(c, login, first, &a);
     arena_free(&a);
     return rc;
+}
+
+int tool_client_login(struct tool_client *c, const struct tool_login *login)
+{
+    return tool_client_login_from(c, login, 0);
 }
 
 void tool_client_close(struct tool_client *c)

@@ -20,6 +20,7 @@ struct tool_client {
     size_t taken; /* bytes of `in` that were handed out */
     uint64_t max_payload;
     uint64_t last_request;
+    size_t address; /* Its place among the login's addresses. */
     char host[256];
     char cluster[256]; /* The name of the server's cluster, or of a single server. */
     char inbox[64];
@@ -35,6 +36,10 @@ struct tool_message {
 /* Logs in at the first of the login's addresses that accepts it. Like all calls here: E_ codes with
  * c->error; a failed client may only be closed. */
 NODISCARD int tool_client_login(struct tool_client *c, const struct tool_login *login);
+/* The same, but tries the addresses before the one at place `first` last. */
+NODISCARD int
+tool_client_login_from(struct tool_client *c, const struct tool_login *login, size_t first);
+size_t tool_client_address_count(const struct tool_login *login);
 void tool_client_close(struct tool_client *c);
 void tool_client_subscribe(struct tool_client *c, const char *subject, uint64_t sid);
 void tool_client_unsubscribe(struct tool_client *c, uint64_t sid);

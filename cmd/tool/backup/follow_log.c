@@ -1,7 +1,8 @@
 /* follow_log.c - see follow_log.h.
  *
- * The tool asks a node for the entries after its last one, and reports how far it is durable. If no
- * node's log continues the archive, it begins a new series. A series needs a backup, and gets a new
+ * The tool asks a node for the entries after its last one, and reports how far it is durable. It
+ * moves on to the next address if the node fails, or has no leader. If no node's log continues the
+ * archive, it begins a new series. A series needs a backup, and gets a new
  * one at intervals. A child process makes those, so that the archive does not fall behind. */
 #include "cmd/tool/backup/follow_log.h"
 
@@ -26,6 +27,7 @@
 #define PAUSE_US 200000
 #define SYNC_MS 500
 #define ANSWER_MS 3000
+#define WAITS_MAX 15 /* Pauses at a node without a leader: longer than an election takes. */
 #define BACKUP_RETRY_MS 10000
 
 struct output {
@@ -46,7 +48,12 @@ struct follower {
     struct writer partial; /* The beginning of the next entry. */
     uint32_t named;
     int64_t durable_ns, synced_ms;
-    bool lost; /* The tool has reported that it has no connection. */
+    bool lost;       /* The tool has reported that it has no connection. */
+    bool served;     /* A node has served its log. */
+    bool announced;  /* The tool has reported which node it follows. */
+    size_t address;  /* The place of the address that the next login tries first. */
+    size_t waits;    /* The answers in a row that brought nothing and were not current. */
+    size_t refusals; /* The nodes in a row that could not continue the archive. */
     pid_t child;
     int64_t backup_due_ms;
 };
@@ -206,7 +213,7 @@ static int ask(struct follower *f, struct follow_reply *reply)
     struct writer w = writer_over(body, sizeof body);
     struct text answer = {0};
     wire_put(&w, follow_request_fields, &request);
-    int rc = f->client.fd >= 0 ? 0 : tool_client_login(&f->client, f->o->login);
+    int rc = f->client.fd >= 0 ? 0 : tool_client_login_from(&f->client, f->o->login, f->address);
     f->client.wait_ms = ANSWER_MS;
     if (rc == 0)
         rc = tool_client_request(&f->client, NODE_BACKUP_SUBJECT "LOG", writer_all(&w), &answer);
@@ -238,19 +245,46 @@ static int take_reply(struct follower *f, const struct follow_reply *reply)
     return due ? sync_files(f) : 0;
 }
 
+static void leave_node(struct follower *f)
+{
+    f->address = f->client.address + 1;
+    f->waits = 0;
+    f->announced = false;
+    tool_client_close(&f->client);
+}
+
+/* Returns true if the tool should ask another node, and ignore this answer. */
+static bool tries_another(struct follower *f, int failed, const struct follow_reply *reply)
+{
+    size_t others = tool_client_address_count(f->o->login) - 1;
+    bool waits = reply->status == FOLLOW_WAIT && reply->entries.bytes == 0;
+    bool ends = failed == 0 && reply->status == FOLLOW_BEGIN && f->name.cluster != 0;
+    if ((ends || (failed == E_DENIED && !f->served)) && f->refusals++ < others) return true;
+    if (failed != 0) return false;
+    if (!waits) f->refusals = 0;
+    f->waits = waits ? f->waits + 1 : 0;
+    return others != 0 && f->waits > WAITS_MAX;
+}
+
 static int follow(struct follower *f)
 {
     int rc = 0;
-    for (bool served = false; rc == 0 && stopping == 0;) {
+    while (rc == 0 && stopping == 0) {
         struct follow_reply reply = {.status = FOLLOW_WAIT};
         int failed = ask(f, &reply);
-        if (failed == E_DENIED && !served) return backup_fail(failed, "%s", f->client.error);
+        if (tries_another(f, failed, &reply)) {
+            leave_node(f);
+            continue;
+        }
+        if (failed == E_DENIED && !f->served) return backup_fail(failed, "%s", f->client.error);
         if (failed != 0 && !f->lost) (void)backup_fail(0, "%s; trying again", f->client.error);
-        if (failed == 0 && (f->lost || !served))
+        if (failed != 0) leave_node(f);
+        if (failed == 0 && reply.status != FOLLOW_WAIT && !f->announced) {
             printf("Following the log of %s\n", f->client.host);
-        if (failed != 0) tool_client_close(&f->client);
+            f->announced = true;
+        }
         f->lost = failed != 0;
-        served |= failed == 0;
+        f->served |= failed == 0;
         rc = failed == 0 ? take_reply(f, &reply) : sync_files(f);
         if (rc == 0) rc = watch_backups(f);
         if (failed != 0 || reply.status != FOLLOW_MORE) (void)usleep(PAUSE_US);

@@ -97,6 +97,24 @@ def test_each_instant_comes_back_across_a_lost_node_and_a_restart(env, follower)
         new.stop()
 
 
+def test_the_tool_leaves_a_node_that_has_no_leader_or_cannot_continue_the_archive(env, follower):
+    lonely, *lost = backups.start(env, "lonely", 3)
+    [other], [node] = backups.start(env, "other"), backups.start(env, "old")
+    client = login(node)
+    login(other)
+    login(lonely)
+    for each in lost:
+        each.kill()
+    follower.start([node])
+    follower.moment()
+    follower.stop()
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    client.js_pub("S", b"kept")
+    follower.start([lonely, other, node])
+    follower.restore(node, "--until", follower.moment(), "--stream", "S", "--as", "OLD")
+    assert state(client, "OLD")["messages"] == 1 and follower.listing().count("Any time") == 1
+
+
 def test_a_purge_is_undone_beside_the_stream_or_in_its_place(env, follower):
     [node] = backups.start(env, "old")
     client = login(node)
@@ -117,6 +135,21 @@ def test_a_purge_is_undone_beside_the_stream_or_in_its_place(env, follower):
     assert client.js_pub("orders.1", b"next")["seq"] == 22
     for wrong in ("2001-01-01T00:00:00Z", "2099-01-01T00:00:00Z", "yesterday", "2027-01-02T03:04:05"):
         assert "Any time from" in follower.restore(node, "--until", wrong, "--stream", "ORDERS", "--as", "X", status=1)
+
+
+def test_a_policy_applies_to_a_replacement_and_not_to_the_stream_beside(env, follower):
+    config = backups.ACCOUNTS + 'policies: [{ stream: "S", set { max_age: "1h", max_msgs: 2 } }]'
+    [node] = backups.start(env, "old", config=config)
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S", "max_age": 2 * backups.HOUR_NS})
+    backups.fill(client, "S", 5, 10)
+    eventually(lambda: state(client, "S")["messages"] == 2, 10, "the policy")
+    tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
+    follower.restore(node, "--stream", "S", "--as", "OLD")
+    assert client.api("STREAM.INFO.OLD")["config"]["max_age"] == 0
+    follower.restore(node, "--stream", "S", "--replace")
+    backups.fill(client, "S", 5, 10)
+    assert state(client, "S")["messages"] == 2
 
 
 def test_a_replacement_that_fails_leaves_the_stream_as_it_was(env, follower):
