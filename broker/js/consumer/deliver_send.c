@@ -191,8 +191,6 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
         p = pull_find(jc->engine, d->request);
     }
     if (i < d->count) ack_undeliverable(jc, d->items + i, d->count - i);
-    /* Messages that can't be held were sent in any case, but the next ones can wait. */
-    if (p != NULL && !jc->cursor.patient) (void)pull_waits_for_room(p);
     if (too_big) pull_withdraw(p, PULL_TOO_BIG);
     return d->count;
 }
