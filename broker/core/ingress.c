@@ -230,7 +230,8 @@ static void answer_nobody(const struct entry *e)
     bool wanted = inbound != NULL ? inbound->alone : s->no_responders;
     /* This node may yet learn of a stream for the message, also if its client wants no 503. */
     bool may_store = s->kind == SENDER_CLIENT && in->o->jetstream;
-    if (e->m.reply.bytes == 0 || (!wanted && !may_store)) return;
+    wanted = wanted && e->m.reply.bytes != 0;
+    if (!wanted && !may_store) return;
     if (e->to.bytes != 0 && in->nobody != NULL && in->nobody(in->ctx, &e->m)) return;
     if (!wanted) return;
     const struct message answer = answers_no_responders(&e->m, room);

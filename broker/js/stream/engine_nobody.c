@@ -28,7 +28,8 @@ static bool knows_all_streams(const struct engine *e)
 
 bool engine_nobody(struct engine *e, const struct message *m)
 {
-    if (!e->started || m->reply.bytes == 0 || e->o.cluster == NULL) return false;
+    if (!e->started || e->o.cluster == NULL) return false;
+    if (m->reply.bytes == 0) return hold_follower(e, m);
     bool asks = m->account->jetstream || m->account->links.import_count != 0;
     struct js_account *ja = m->account->engine;
     if (!asks || ja == NULL || hold_is_releasing(e) || knows_all_streams(e)) return false;

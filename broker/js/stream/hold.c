@@ -118,11 +118,11 @@ static void held_route(struct engine *e, const struct held *h)
     bool taken = false;
     if (!e->started || m->account == NULL || front_request_ended(m->request)) return;
     e->hold->releasing = true;
-    if (h->stream == NULL) {
+    if (h->stream == NULL && m->reply.bytes != 0) {
         taken = router_publish(e->o.router, m) != 0;
-    } else if (h->stream->stream != NULL) {
+    } else if (h->stream != NULL && h->stream->stream != NULL) {
         taken = publish_receive(h->stream, m);
-    } else { /* Its subscribers have it already. */
+    } else { /* Its subscribers have it already, or came too late. */
         taken = router_publish_engine(e->o.router, m);
     }
     e->hold->releasing = false;
@@ -175,6 +175,18 @@ void hold_unheard(struct js_account *ja, const struct message *m)
     struct held *h = held_new(q, m);
     list_push_back(&q->fresh, &h->node);
     held_read(h, ja);
+}
+
+/* It starts no read and pauses nobody, since most such messages are core traffic. */
+bool hold_follower(struct engine *e, const struct message *m)
+{
+    if (e->hold->queues.count == 0 || e->hold->releasing) return false;
+    struct hold_queue *q = map_get_u64(&e->hold->queues, queue_key(m->from));
+    if (q == NULL || q->bytes > PAUSE_BYTES) return false;
+    struct held *h = held_new(q, m);
+    h->ready = true;
+    list_push_back(&q->fresh, &h->node);
+    return true;
 }
 
 bool hold_behind(struct js_stream *js, const struct message *m)

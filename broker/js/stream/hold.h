@@ -18,6 +18,9 @@ void hold_init(struct engine *e);
 bool hold_is_releasing(const struct engine *e);
 /* Holds a request that had no subscriber. `ja` is the account of the message. */
 void hold_unheard(struct js_account *ja, const struct message *m);
+/* Holds a message that had no subscriber and has no reply subject, such as the middle of a batch,
+ * if earlier ones of its sender are held. Only streams get it later. Returns false otherwise. */
+bool hold_follower(struct engine *e, const struct message *m);
 /* Holds a message that the stream has just received, if it has to wait for earlier ones of its
  * sender. Returns false if the caller should store it now. */
 bool hold_behind(struct js_stream *js, const struct message *m);

@@ -37,3 +37,18 @@ def test_a_lagging_follower_keeps_the_order_of_the_first_publishes(env, replaces
         assert sequences == list(range(1, len(sequences) + 1))
         assert messages(creator, name) == len(sequences)
         slow.faults.set("sync_ms", 0)
+
+
+def test_a_lagging_follower_keeps_the_publishes_without_a_reply_behind_the_first(env):
+    leader, _, slow = monitoring.start(monitoring.cluster(env))
+    creator, client = leader.client(), slow.client()
+    make(creator, "LOAD", ["load"])
+    for name in "ABC":
+        slow.faults.set("sync_ms", 150)
+        creator.js_pub("load")
+        make(creator, name, [name])
+        client.pub(name, reply=client.new_inbox())
+        for _ in range(8):
+            client.pub(name)
+        assert client.js_pub(name)["seq"] == 10
+        slow.faults.set("sync_ms", 0)
