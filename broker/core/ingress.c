@@ -118,6 +118,12 @@ static void check_subject(struct entry *e, struct text subject, struct reply_gra
     if (!reply_grants_use(grants, subject, env_mono(e->in->o->env))) refuse(e, "to", subject);
 }
 
+static bool denies_reply(const struct entry *e, const struct permissions *rights)
+{
+    return rights != NULL &&
+           denied_store(e->in->router, e->m.account, rights, domain_of(e), e->m.reply);
+}
+
 static void check_login(struct entry *e)
 {
     const struct sender *login = e->m.from->login;
@@ -135,9 +141,7 @@ static void check_login(struct entry *e)
             refuse(e, "to", to);
     }
     bool reserved = !e->way->server && is_reserved_reply(e->m.reply);
-    if (reserved ||
-        (login->rights != NULL &&
-         denied_store(e->in->router, e->m.account, login->rights, domain_of(e), e->m.reply)))
+    if (reserved || denies_reply(e, login->rights) || denies_reply(e, e->m.from->front_rights))
         refuse(e, "with Reply of", e->m.reply);
 }
 

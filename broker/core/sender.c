@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "broker/core/import_subjects.h"
 #include "store/base/check.h"
+#include "store/base/limits.h"
 
 struct sender *sender_new(enum sender_kind kind, const struct sender_ops *ops, void *owner)
 {
@@ -37,6 +39,7 @@ void sender_login(struct sender *s, struct account *a, const struct permissions 
     permissions_free(s->rights);
     s->rights = copy;
     s->account = a;
+    s->logins++;
 }
 
 void sender_close(struct sender *s)
@@ -56,6 +59,7 @@ void sender_release(struct sender *s)
         CHECK(s->ops == NULL && s->pauses == 0);
         struct sender *link = s->login == s ? NULL : s->login;
         permissions_free(s->rights);
+        permissions_free(s->front_rights);
         reply_grants_free(s->grants);
         free(s->unacked);
         free(s);
@@ -104,4 +108,46 @@ const struct permissions *sender_rights_in(const struct sender *s, const struct 
 const struct permissions *sender_rights(const struct message *m)
 {
     return m->imported ? permissions_none() : sender_rights_in(m->from, m->account);
+}
+
+static void add_list(struct permissions *to, const struct permissions *p, enum permissions_list l)
+{
+    if (p->lists[l].given) permissions_give(to, l);
+    for (size_t i = 0; i < p->lists[l].count; i++)
+        (void)permissions_add(to, l, p->lists[l].entries[i].subject);
+}
+
+/* Allows the subjects that both allow lists have. */
+static void
+add_common(struct permissions *to, const struct permissions *a, const struct permissions *b)
+{
+    const enum permissions_list l = PERMISSIONS_PUB_ALLOW;
+    char room[LIMIT_SUBJECT_BYTES];
+    permissions_give(to, l);
+    for (size_t i = 0; i < a->lists[l].count; i++) {
+        for (size_t k = 0; k < b->lists[l].count; k++) {
+            struct text common = import_subjects_common(a->lists[l].entries[i].subject,
+                                                        b->lists[l].entries[k].subject, room);
+            if (common.bytes != 0) (void)permissions_add(to, l, common);
+        }
+    }
+}
+
+struct permissions *sender_rights_copy(const struct message *m)
+{
+    const struct permissions *login = sender_rights(m);
+    const struct permissions *front =
+        m->from == NULL || login == permissions_none() ? NULL : m->from->front_rights;
+    if (login == NULL || front == NULL)
+        return permissions_copy_publish(login != NULL ? login : front);
+    struct permissions *both = permissions_new();
+    add_list(both, login, PERMISSIONS_PUB_DENY);
+    add_list(both, front, PERMISSIONS_PUB_DENY);
+    if (login->lists[PERMISSIONS_PUB_ALLOW].given && front->lists[PERMISSIONS_PUB_ALLOW].given) {
+        add_common(both, login, front);
+    } else {
+        add_list(both, login, PERMISSIONS_PUB_ALLOW);
+        add_list(both, front, PERMISSIONS_PUB_ALLOW);
+    }
+    return both;
 }

@@ -43,19 +43,23 @@ struct sender {
     struct conn *conn;
     enum sender_kind kind;
     uint32_t refs;
-    uint32_t pauses;    /* Calls of sender_pause that have not been undone. */
-    uint64_t id;        /* Unique on this node; 0 for a peer. */
+    uint32_t pauses;          /* Calls of sender_pause that have not been undone. */
+    uint64_t id;              /* Unique on this node; 0 for a peer. */
     struct mono slowed_until; /* The end of the last pause by a rate limit, also of a channel. */
-    bool rate_limited;  /* A rate limit applied to it at its last delivery from JetStream. */
-    bool owns_keys;     /* It has written a key with an owner (js/stream/key_owner.h). */
-    struct unacked *unacked; /* One allocation, or NULL (js/common/unacked.h). */
-    bool no_responders; /* It wants a 503 for a request that has no subscriber. */
+    bool rate_limited;        /* A rate limit applied to it at its last delivery from JetStream. */
+    bool owns_keys;           /* It has written a key with an owner (js/stream/key_owner.h). */
+    struct unacked *unacked;  /* One allocation, or NULL (js/common/unacked.h). */
+    bool no_responders;       /* It wants a 503 for a request that has no subscriber. */
 
     /* The sender whose account, rights and grants apply: this one, or the link of a channel. */
     struct sender *login;
     struct account *account;     /* NULL before the login, and for a peer. */
     struct permissions *rights;  /* A copy of its own; NULL allows everything. */
     struct reply_grants *grants; /* NULL without allow_responses. */
+    uint32_t logins;             /* Calls of sender_login. */
+    /* Of a channel: what its user may publish at the front, owned; NULL allows everything. The
+     * front checks that, except for the subjects to which the hub publishes for the user. */
+    struct permissions *front_rights;
 };
 
 /* Returns a sender with one reference, which sender_close releases. */
@@ -103,3 +107,6 @@ void sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded
 const struct permissions *sender_rights(const struct message *m);
 /* Returns the sender's rights in the account: none, unless it has logged in there. */
 const struct permissions *sender_rights_in(const struct sender *s, const struct account *a);
+/* Returns a copy of the rights to publish that both sender_rights and the sender's front give. NULL
+ * allows everything. */
+struct permissions *sender_rights_copy(const struct message *m);

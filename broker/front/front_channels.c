@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/client/conn_channel.h"
+#include "broker/core/rights_text.h"
 #include "broker/core/sender.h"
 #include "broker/js/common/front_request.h"
 #include "store/base/array.h"
@@ -229,6 +230,17 @@ bool front_channels_open(struct front_channels *all, struct reader *r)
     list_push_back(&all->list, &c->node);
     map_put_u64(&all->by_id, id, c);
     all->link->clients = all->by_id.count;
+    return true;
+}
+
+bool front_channels_rights(struct front_channels *all, struct reader *r)
+{
+    const struct front_channel *c = map_get_u64(&all->by_id, reader_varint(r));
+    if (r->bad || c == NULL) return false;
+    struct permissions *rights = rights_text_read(reader_text(r, reader_left(r)));
+    if (rights == NULL) return false;
+    permissions_free(c->conn->sender->front_rights);
+    c->conn->sender->front_rights = rights;
     return true;
 }
 

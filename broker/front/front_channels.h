@@ -49,8 +49,9 @@ void front_channels_init(struct front_channels *all, bool credit);
 void front_channels_free(struct front_channels *all);
 /* Returns the channel with this id, or NULL. */
 struct front_channel *front_channels_get(struct front_channels *all, uint64_t id);
-/* These take the payloads of CLIENT, SUB, UNSUB and FULL. They return false if it is invalid. */
+/* These take the payloads of CLIENT, RIGHTS, SUB, UNSUB and FULL. False: it is invalid. */
 NODISCARD bool front_channels_open(struct front_channels *all, struct reader *r);
+NODISCARD bool front_channels_rights(struct front_channels *all, struct reader *r);
 NODISCARD bool front_channels_sub(struct front_channels *all, struct reader *r);
 NODISCARD bool front_channels_unsub(struct front_channels *all, struct reader *r);
 NODISCARD bool front_channels_full(struct front_channels *all, struct reader *r);

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "broker/core/rights_text.h"
+#include "broker/core/sender.h"
 #include "store/base/limits.h"
 
 #define FULL_POLL_NS (5 * NS_PER_MS)
@@ -23,11 +25,37 @@ static void tell_sub(struct front_clients *all, uint64_t id, const struct sub *s
     leaf_send_extension(all->link, added ? TEXT("SUB") : TEXT("UNSUB"), writer_all(&w));
 }
 
+static void tell_rights(struct front_clients *all, const struct front_client *client)
+{
+    const struct text rights = {(const char *)client->rights.at, client->rights.bytes};
+    if (all->link != NULL && rights.bytes != 0)
+        leaf_send_extension(all->link, TEXT("RIGHTS"), rights);
+}
+
+/* Follows a second CONNECT or a reload. The rights of another account's user name other subjects.
+ */
+static void follow_rights(struct front_clients *all, struct front_client *client)
+{
+    const struct sender *s = client->conn->sender;
+    if (client->logins == s->logins) return;
+    client->logins = s->logins;
+    const struct permissions *rights = s->account == all->account ? s->rights : NULL;
+    if (rights == NULL && client->rights.bytes == 0) return;
+    struct writer w = {0};
+    writer_varint(&w, client->id);
+    rights_text_write(&w, rights);
+    slice_release(&client->rights);
+    client->rights = slice_copy(w.base, w.bytes);
+    writer_free(&w);
+    tell_rights(all, client);
+}
+
 static void tell_client(struct front_clients *all, struct front_client *client)
 {
     client->known = true;
     leaf_send_extension(all->link, TEXT("CLIENT"),
                         (struct text){(const char *)client->hello.at, client->hello.bytes});
+    tell_rights(all, client);
 }
 
 void front_clients_attach(struct front_clients *all, struct leaf_link *link)
@@ -117,7 +145,11 @@ struct front_client *front_clients_of(struct front_clients *all, struct conn *c)
 {
     if (c == NULL) return &all->own;
     struct front_client *client = map_get_u64(&all->by_id, c->cid);
-    if (client != NULL) return client->conn == NULL ? &all->own : client;
+    if (client != NULL && client->conn == NULL) return &all->own;
+    if (client != NULL) {
+        follow_rights(all, client);
+        return client;
+    }
     if (c->sock == NULL || all->by_id.count == FRONT_CHANNELS) return &all->own;
     client = check_alloc(sizeof *client);
     client->id = c->cid;
@@ -127,6 +159,7 @@ struct front_client *front_clients_of(struct front_clients *all, struct conn *c)
     list_push_back(&all->all, &client->node);
     map_put_u64(&all->by_id, client->id, client);
     if (all->link != NULL) tell_client(all, client);
+    follow_rights(all, client);
     return client;
 }
 
@@ -138,6 +171,7 @@ void front_clients_remove(struct front_clients *all, struct front_client *client
     list_remove(&client->node);
     list_remove(&client->in_full);
     slice_release(&client->hello);
+    slice_release(&client->rights);
     free(client->deliveries.at);
     free(client);
 }

@@ -12,6 +12,8 @@ struct front_client {
     uint64_t id;         /* The cid of its connection; 0 for the front's own messages. */
     struct conn *conn;   /* NULL for the front itself, and once the client has left. */
     struct slice hello;  /* The payload of CLIENT. */
+    struct slice rights; /* That of RIGHTS; empty while its user has had no permissions. */
+    uint32_t logins;     /* Its sender's count when `rights` was written. */
     bool known;          /* A hub node was told of it. */
     bool left_by_itself; /* The client has closed or reset the connection, not this front. */
     struct front_runs deliveries;

@@ -156,6 +156,7 @@ bool front_hub_requests_word(struct hub_link *h, struct text word, struct reader
     }
     if (text_equal(word, TEXT("SUB"))) return front_channels_sub(&h->channels, r);
     if (text_equal(word, TEXT("UNSUB"))) return front_channels_unsub(&h->channels, r);
+    if (text_equal(word, TEXT("RIGHTS"))) return front_channels_rights(&h->channels, r);
     if (text_equal(word, TEXT("CLIENT"))) return front_channels_open(&h->channels, r);
     return text_equal(word, TEXT("CLOSE")) && take_close(h, r);
 }

@@ -15,6 +15,7 @@
  * 2 ALIVE                     The keepalive of a link in standby.
  * 2 MARKS     consumer key and sequence, each        Before OPEN: the last deliveries that arrived.
  * 2 CLIENT    channel; text16 address, name, language, version           Opens a channel.
+ * 2 RIGHTS    channel; the text of core/rights_text.h     What the client may publish at the front.
  * 2 SUB       channel; text16 sid, subject, queue    A client's subscription.
  * 2 UNSUB     channel; text16 sid
  * 2 FROM      channel         The following requests are that client's; 0: the front's own.

@@ -4,13 +4,12 @@
  * So the first node checks the subjects that a schedule names, and marks the message as `limited`
  * if one is not allowed. The subjects in an API request are known only to the engine, so such a
  * request carries the client's rights to publish. They travel as the name of one more queue group,
- * which older releases ignore:
- *
- *   " rights" [" +"] {" +" allowed subject} {" -" denied subject}     " +": an allow list is given
+ * which older releases ignore: " rights", followed by the text of core/rights_text.h.
  */
 #include "broker/peers/peers_relay.h"
 
 #include "broker/core/js_domain.h"
+#include "broker/core/rights_text.h"
 #include "broker/core/trace.h"
 #include "broker/js/api/api.h"
 #include "broker/js/stream/schedule.h"
@@ -35,38 +34,13 @@ static bool needs_rights(const struct peers *p, const struct message *m)
     return api_needs_rights(plain.bytes != 0 ? plain : m->subject);
 }
 
-static void rights_write(struct writer *w, const struct permissions *rights)
-{
-    writer_put(w, RIGHTS.at, RIGHTS.bytes);
-    if (rights == NULL) return;
-    if (rights->lists[PERMISSIONS_PUB_ALLOW].given) writer_put(w, " +", 2);
-    for (enum permissions_list l = PERMISSIONS_PUB_ALLOW; l <= PERMISSIONS_PUB_DENY; l++) {
-        for (size_t i = 0; i < rights->lists[l].count; i++) {
-            struct text subject = rights->lists[l].entries[i].subject;
-            writer_put(w, l == PERMISSIONS_PUB_ALLOW ? " +" : " -", 2);
-            writer_put(w, subject.at, subject.bytes);
-        }
-    }
-}
-
-/* Returns a sender with the rights that `words` list, or with none if they are invalid. */
-static struct sender *rights_read(struct text words)
+/* Returns a sender with the rights that a queue's name lists, or with none if they are invalid. */
+static struct sender *rights_read(struct text name)
 {
     struct sender *s = sender_new(SENDER_PEER, &peer_ops, NULL);
-    struct permissions *rights = permissions_new();
-    bool valid = true;
-    (void)text_cut(&words, ' ');
-    (void)text_cut(&words, ' ');
-    while (valid && words.bytes != 0) {
-        struct text word = text_cut(&words, ' ');
-        bool allows = text_starts(word, TEXT("+"));
-        enum permissions_list list = allows ? PERMISSIONS_PUB_ALLOW : PERMISSIONS_PUB_DENY;
-        permissions_give(rights, list);
-        valid = word.bytes > 1
-                    ? permissions_add(rights, list, (struct text){word.at + 1, word.bytes - 1})
-                    : allows;
-    }
-    sender_login(s, NULL, valid ? rights : permissions_none());
+    struct permissions *rights =
+        rights_text_read((struct text){name.at + RIGHTS.bytes, name.bytes - RIGHTS.bytes});
+    sender_login(s, NULL, rights != NULL ? rights : permissions_none());
     permissions_free(rights);
     return s;
 }
@@ -93,7 +67,8 @@ send_with_rights(struct peers *p, node_id peer, struct relay_message r, const st
 {
     struct text queues[RELAY_QUEUES_MAX];
     struct writer w = {0};
-    rights_write(&w, sender_rights(m));
+    writer_put(&w, RIGHTS.at, RIGHTS.bytes);
+    rights_text_write(&w, sender_rights(m));
     if (r.queue_count < RELAY_QUEUES_MAX && w.bytes <= UINT16_MAX) {
         memcpy(queues, r.queues, r.queue_count * sizeof *queues);
         queues[r.queue_count++] = writer_all(&w);

@@ -498,8 +498,7 @@ static bool api_request(struct js_account *ja, const struct message *m)
     }
     struct api_call *c = api_new(ja, m);
     api_keep_client(c, m);
-    if ((c->endpoint->flags & API_RIGHTS) != 0)
-        c->rights = permissions_copy_publish(sender_rights(m));
+    if ((c->endpoint->flags & API_RIGHTS) != 0) c->rights = sender_rights_copy(m);
     int code = api_refused(c, m);
     if (code != 0) {
         api_fail(c, code);

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 
 #include "broker/account/permissions.h"
+#include "broker/core/denied_store.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/codec/restore_input.h"
@@ -403,6 +404,19 @@ static bool piece_fits_disk(struct restore *r)
     return r->records.bytes <= MIB(1) ? !e->disk_full : disk_room_take(e, r->records.bytes);
 }
 
+/* A backup must not be a way around the checks of a create request. */
+static const char *consumer_refusal(void *restore, const struct consumer *c)
+{
+    const struct restore *r = restore;
+    const struct engine *e = r->engine;
+    if (c->config.dead_letter.bytes != 0 && !permissions_publish(r->rights, c->config.dead_letter))
+        return "a consumer has a gannet.dead_letter subject that the user may not publish to";
+    if (denied_store(e->o.router, r->account->account, r->rights, e->o.domain,
+                     c->config.deliver_subject))
+        return "a consumer delivers to a stream's subject that the user may not publish to";
+    return NULL;
+}
+
 /* Proposes the next piece of a chunk. Returns true if that was its last. */
 static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
 {
@@ -415,8 +429,8 @@ static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
     chunk->added = true;
     if (!next_records(r)) return false;
     if (r->why == NULL && !piece_fits_disk(r)) r->why = "no disk space left";
-    if (r->why == NULL && !archive_dead_letters_allowed(r->records, r->rights))
-        r->why = "a consumer has a gannet.dead_letter subject that the user may not publish to";
+    if (r->why == NULL && r->rights != NULL)
+        r->why = archive_check_consumers(r->records, consumer_refusal, r);
     if (r->why != NULL) {
         restore_refuse(r, chunk->reply, r->why);
         return true;

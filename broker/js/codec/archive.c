@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "broker/account/permissions.h"
 #include "broker/js/codec/archive_consumer.h"
 #include "broker/js/codec/json_members.h"
 #include "store/base/err.h"
@@ -215,18 +214,19 @@ void archive_reader_close(struct archive_reader *a)
     writer_free(&a->consumers);
 }
 
-bool archive_dead_letters_allowed(struct text records, const struct permissions *rights)
+const char *archive_check_consumers(struct text records,
+                                    const char *(*check)(void *ctx, const struct consumer *c),
+                                    void *ctx)
 {
-    bool allowed = true;
+    const char *refusal = NULL;
     struct reader all = reader_of(records.at, records.bytes);
-    while (rights != NULL && allowed && reader_left(&all) != 0 && !all.bad) {
+    while (refusal == NULL && reader_left(&all) != 0 && !all.bad) {
         uint8_t kind = reader_u8(&all);
         struct reader record = reader_sub(&all, reader_u32(&all));
         struct consumer c;
         if (kind != BACKUP_CONSUMER) continue;
-        if (rows_get_detached(&record, &c) == 0 && c.config.dead_letter.bytes != 0)
-            allowed = permissions_publish(rights, c.config.dead_letter);
+        if (rows_get_detached(&record, &c) == 0) refusal = check(ctx, &c);
         archive_consumer_close(&c);
     }
-    return allowed;
+    return refusal;
 }

@@ -43,7 +43,7 @@ struct archive_reader {
 NODISCARD int archive_read(struct archive_reader *a, struct text *in, struct writer *records);
 void archive_reader_close(struct archive_reader *a);
 
-struct permissions;
-/* Returns true if the rights allow publishing to the dead-letter subject of each consumer among the
- * records. A backup must not be a way around the check of a create request. */
-bool archive_dead_letters_allowed(struct text records, const struct permissions *rights);
+/* Returns the first refusal that `check` gives for a consumer among the records, or NULL. */
+const char *archive_check_consumers(struct text records,
+                                    const char *(*check)(void *ctx, const struct consumer *c),
+                                    void *ctx);

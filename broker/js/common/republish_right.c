@@ -12,6 +12,13 @@ static bool has_already(const struct stream *s, const struct stream_republish *r
            text_equal(s->config.republish->dest, r->dest);
 }
 
+static bool
+denies(const struct js_account *ja, const struct permissions *rights, struct transform *t)
+{
+    return rights != NULL &&
+           js_domain_denies_some(rights, ja->engine->o.domain, transform_cover(t), false);
+}
+
 bool republish_right_denied(const struct js_account *ja,
                             const struct sender *from,
                             const struct stream_config *config,
@@ -19,10 +26,11 @@ bool republish_right_denied(const struct js_account *ja,
 {
     const struct stream_republish *r = config->republish;
     const struct permissions *rights = sender_rights_in(from, ja->account);
-    const char *domain = ja->engine->o.domain;
-    if (rights == NULL || config->republish_count == 0 || has_already(existing, r)) return false;
+    const struct permissions *front =
+        from == NULL || rights == permissions_none() ? NULL : from->front_rights;
+    if (config->republish_count == 0 || has_already(existing, r)) return false;
     struct transform *t = transform_of(r->src, r->dest);
-    bool denied = t != NULL && js_domain_denies_some(rights, domain, transform_cover(t), false);
+    bool denied = t != NULL && (denies(ja, rights, t) || denies(ja, front, t));
     transform_free(t);
     return denied;
 }
