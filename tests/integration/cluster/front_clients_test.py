@@ -350,7 +350,7 @@ def test_a_front_behind_one_address_leaves_a_released_node_in_lame_duck_mode(mak
         first = hub.nodes.named(fronts.wait_served(front))
         first.send_signal(signal.SIGUSR2)
         eventually(lambda: fronts.wait_served(front) != first.name, WAIT_S, "another node")
-        assert first.running()
+        assert f'Hub node "{first.name}" is stopping; switching' in front.log()
 
 
 def test_a_planned_stop_of_a_hub_node_or_a_front_logs_no_warning(make_hub):
