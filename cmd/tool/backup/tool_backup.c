@@ -26,6 +26,7 @@
 
 #define WAIT_MS 120000 /* A busy node may have much to flush first. */
 #define BUSY_TRIES 30  /* A node needs a moment to notice that a killed tool has left. */
+#define LEADER_MS 5000 /* Longer than an election takes. */
 #define BUSY_PAUSE_US 100000
 
 static const char usage[] =
@@ -81,10 +82,31 @@ static int ask(struct job *j, const char *subject, struct text body, struct text
     return text_equal(*result, TEXT(NODE_BACKUP_BUSY)) ? E_EXISTS : E_DENIED;
 }
 
+/* Returns true if the node answers a JetStream request, for which it needs a leader. */
+static bool has_leader(struct tool_client *c)
+{
+    struct text answer = {0};
+    c->wait_ms = LEADER_MS;
+    return tool_client_request(c, "$JS.API.ACCOUNT.RESTORABLE", TEXT("{}"), &answer) == 0 &&
+           memmem(answer.at, answer.bytes, "\"error\"", strlen("\"error\"")) == NULL;
+}
+
+/* Logs in at the first node that has a leader, or else at the first that accepts the login. */
+static int choose_node(struct job *j)
+{
+    size_t count = tool_client_address_count(&j->login);
+    for (size_t first = 0; count > 1 && first < count; first = j->client.address + 1) {
+        int rc = tool_client_login_from(&j->client, &j->login, first);
+        if (rc != 0 || j->client.address < first || has_leader(&j->client)) return rc;
+        tool_client_close(&j->client);
+    }
+    return tool_client_login(&j->client, &j->login);
+}
+
 static int open_checkpoint(struct job *j)
 {
     struct text result = {0};
-    int rc = tool_client_login(&j->client, &j->login);
+    int rc = choose_node(j);
     j->client.wait_ms = WAIT_MS;
     for (int tries = 1; rc == 0; tries++) {
         rc = ask(j, NODE_BACKUP_SUBJECT "OPEN", TEXT(""), &result);
@@ -211,15 +233,11 @@ static int check_encrypted(struct job *j)
         clear = cipher_stream_key_id((const uint8_t *)head.at, head.bytes) == 0;
     }
     if (has_keys && !clear) return 0;
-    /* The variable may only be there to read older backups. */
-    if (j->key_file == NULL)
-        return backup_fail(
-            0, "warning: this backup is not encrypted, as %s does not encrypt its store",
-            j->client.host);
     return backup_fail(E_KEY,
                        "a key was given, but %s does not encrypt its store, so the backup would "
                        "not be encrypted either. Nothing was copied. Give the node a key, or make "
-                       "the backup without one",
+                       "the backup without one. A key for older backups belongs in "
+                       "GANNET_STORE_PREV_KEY",
                        j->client.host);
 }
 
@@ -237,7 +255,7 @@ static int try_restore(struct job *j)
 static void report_done(struct job *j)
 {
     struct text result = {0};
-    int rc = tool_client_login(&j->client, &j->login);
+    int rc = tool_client_login_from(&j->client, &j->login, j->client.address);
     if (rc == 0) rc = ask(j, NODE_BACKUP_SUBJECT "DONE", TEXT(""), &result);
     if (rc != 0) (void)backup_fail(rc, "monitoring missed this backup: %s", j->client.error);
     tool_client_close(&j->client);

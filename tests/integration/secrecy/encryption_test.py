@@ -220,13 +220,18 @@ def test_key_file_serves_backup_verify_restore_salvage_and_doctor(env):
     assert planted.found(node.store, texts) | planted.found(folder[1], texts) == set()
 
 
-def test_key_file_never_gives_a_clear_backup(env):
+def test_a_key_never_gives_a_clear_backup(env, monkeypatch):
     node = single(env)
     texts = plant(node)
     words = ("backup", "--server", backups.url(node), "--dir", f"{env.folder}/backup")
     said = backups.tool(env, *words, "--key-file", env.file("key", OLD), status=EXIT_KEY)
     assert "does not encrypt its store" in said
+    monkeypatch.setenv("GANNET_STORE_KEY", OLD)
+    assert "does not encrypt its store" in backups.tool(env, *words, status=EXIT_KEY)
     assert planted.found(words[-1], texts) == set()
+    monkeypatch.delenv("GANNET_STORE_KEY")
+    monkeypatch.setenv("GANNET_STORE_PREV_KEY", OLD)
+    backups.tool(env, *words)
 
 
 def test_prev_key_file_and_the_variables_of_ocis(env):

@@ -105,7 +105,7 @@ def test_the_tool_leaves_a_node_that_has_no_leader_or_cannot_continue_the_archiv
     login(lonely)
     for each in lost:
         each.kill()
-    follower.start([node])
+    follower.start([lonely, node])
     follower.moment()
     follower.stop()
     client.api("STREAM.CREATE.S", {"name": "S"})
