@@ -35,12 +35,18 @@ static void find_batches(void *ctx, const char *name)
     struct segment *segment = NULL;
     struct batch_place b = {0};
     if (!segment_parse_name(name, &b.file)) return;
-    if (segment_open(s->o->env, s->o->dir, b.file, true, &segment) != 0) return;
+    if (segment_open(s->o->env, s->o->dir, b.file, true, &segment) != 0) {
+        s->found->unread = true;
+        return;
+    }
     uint8_t *page = log_page_alloc(1);
     for (; b.page < segment->pages; b.page++) {
         struct log_page_owner claimed;
         unsigned format = 0;
-        if (segment_read(segment, b.page, page, 1) != 0) continue;
+        if (segment_read(segment, b.page, page, 1) != 0) {
+            s->found->unread = true;
+            continue;
+        }
         if (b.page == 0 && log_page_claim(page, 0, &format, &claimed) && format > LOG_PAGE_FORMAT)
             s->rc = E_VERSION;
         if (!log_page_good(&s->owner, page, b.page, &b.head, &b.stamp)) continue;

@@ -50,3 +50,18 @@ def test_no_backup_ends_before_what_the_state_holds(env):
     assert "must be above" in backups.tool(env, *back_up, "--store", node.store, "--before", "2", status=1)
     assert "cannot read" in backups.tool(env, *back_up, "--store", env.folder, status=1)
     assert "--store" in backups.tool(env, *back_up, "--before", "2", "--server", backups.url(node), status=1)
+
+
+def test_a_log_file_that_cannot_be_read_fails_the_backup(env):
+    env.only_gannet()
+    [node] = backups.start(env, "origin")
+    backups.add_orders(backups.login(node))
+    node.stop()
+    backups.login(node.start()).js_pub("orders.1", b"only in the log")
+    node.kill()
+    for path in Path(node.store, "jetstream/log").glob("*.log"):
+        path.unlink()
+        path.symlink_to("missing")
+    back_up = ("backup", "--dir", os.path.join(env.folder, "backups"), "--store", node.store)
+    before = re.search(r"give --before (\d+)", backups.tool(env, *back_up, status=75))[1]
+    backups.tool(env, *back_up, "--before", before)
