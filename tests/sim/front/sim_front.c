@@ -12,6 +12,7 @@
 #define LEAF_PORT 7422
 #define START_NS (20 * NS_PER_S)
 #define SETTLE_NS (120 * NS_PER_S)
+#define SILENCE_NS (2 * NS_PER_S) /* The default of front_silence. */
 #define STEP_NS (100 * NS_PER_MS)
 
 static struct sim_front {
@@ -66,6 +67,14 @@ static void start_front(struct js_world *w, struct sim_front *f)
     if (!sim_env_call(f->env, open_front, f)) sim_fail(w->sim, "a front died");
 }
 
+static void block(struct sim_front *f, unsigned node, uint64_t ns, bool to_hub, bool to_front)
+{
+    struct js_world *w = f->world;
+    f->blocked_until_ns[node] = w->sim->now_ns + ns;
+    if (to_hub) sim_net_block(w->net, f->machine, node, true);
+    if (to_front) sim_net_block(w->net, node, f->machine, true);
+}
+
 /* Ends the blocks whose time is over, and adds a fault with this chance. */
 static void disturb(struct sim_front *f, unsigned per_mille)
 {
@@ -81,6 +90,7 @@ static void disturb(struct sim_front *f, unsigned per_mille)
     unsigned node = (unsigned)sim_between(s, 1, w->nodes);
     uint64_t ns = sim_log_uniform(s, 200 * NS_PER_MS, FAULT_PAUSE_NS_MAX);
     uint64_t kind = sim_below(s, 10);
+    if (kind >= 8) ns += SILENCE_NS;
     sim_trace(s, "front %s and node %u: fault %u for %u ms", f->name, node, (unsigned)kind,
               (unsigned)(ns / NS_PER_MS));
     if (kind == 0) {
@@ -88,9 +98,10 @@ static void disturb(struct sim_front *f, unsigned per_mille)
     } else if (kind <= 3) {
         sim_net_break(w->net, f->machine, node);
     } else {
-        f->blocked_until_ns[node] = s->now_ns + ns;
-        if (kind != 4) sim_net_block(w->net, f->machine, node, true);
-        if (kind != 5) sim_net_block(w->net, node, f->machine, true);
+        bool from_all = kind == 9 && sim_chance(s, 300);
+        for (unsigned each = 1; each <= w->nodes; each++) {
+            if (each == node || from_all) block(f, each, ns, kind != 4, kind != 5);
+        }
     }
 }
 
@@ -133,6 +144,9 @@ void sim_front_run(struct sim *s, unsigned nodes)
     w->calm = true;
     w->publishing = false;
     sim_faults_stop();
+    /* Among other faults a resident is seldom reachable for so long, so this one comes alone. */
+    block(&fronts[sim_below(s, FRONT_COUNT)], (unsigned)sim_between(s, 1, w->nodes), 2 * SILENCE_NS,
+          true, true);
     for (uint64_t end_ns = s->now_ns + SETTLE_NS; waiting() != NULL;) {
         if (s->now_ns > end_ns) sim_fail(s, "when all is well, %s", waiting());
         step(s, 0);

@@ -15,6 +15,7 @@
 #define FIRST_NUMBER 200 /* Of these clients, above those of the others. */
 #define VISIT_PAUSE_NS (500 * NS_PER_MS)
 #define PUT_PAUSE_NS (100 * NS_PER_MS)
+#define LINGER_NS (6 * NS_PER_S) /* Residents go on for so long, through the last faults. */
 #define NEVER_NS (3600 * NS_PER_S)
 /* Without an answer for so long, a resident counts as unreachable. The leader trusts a node's
  * report for no longer. */
@@ -29,7 +30,7 @@ struct owner {
     bool done;           /* A visitor has left; a resident has put its last value. */
     bool settled;        /* A resident's lasting key is stored. */
     stream_seq revision; /* Of its other key; 0 if it is not known. */
-    uint64_t answered_ns;
+    uint64_t answered_ns, until_ns;
     uint64_t unreachable_ns; /* The last time at which it was. */
 };
 
@@ -101,7 +102,8 @@ static void put(struct env_timer *t)
     struct owner *o = CONTAINER_OF(t, struct owner, timer);
     char subject[48];
     char expects[80];
-    o->done = !world->publishing && o->settled;
+    if (world->publishing) o->until_ns = world->sim->now_ns + LINGER_NS;
+    o->done = world->sim->now_ns > o->until_ns && o->settled;
     if (o->done) return;
     snprintf(subject, sizeof subject, "$KV.O.%s.%u", o->settled ? "fresh" : "lasting",
              (unsigned)(o - residents));
