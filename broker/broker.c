@@ -293,13 +293,14 @@ int broker_open(struct broker_options *o, const struct broker_parts *p, struct b
     open_leaf(b);
     peers_open(&b->peers, b->listener, p->self);
     open_engine(b);
+    b->loss = loss_new(b->engine, b->leaf);
     const struct front_parts front = {.leaf = b->leaf,
                                       .listener = b->listener,
                                       .engine = b->engine,
                                       .clustered = p->cluster != NULL,
-                                      .disk_bad = &b->cut_off.apart};
+                                      .disk_bad = &b->cut_off.apart,
+                                      .observer = loss_observer(b->loss)};
     b->front = front_new(&front);
-    b->loss = loss_new(b->engine, b->leaf, b->front);
     imports_apply(b->imports, o->accounts);
     b->cut_off = (struct cut_off){.env = o->env,
                                   .listener = b->listener,

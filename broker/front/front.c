@@ -207,12 +207,6 @@ void front_goodbye(struct front *f)
         front_session_goodbye(s);
 }
 
-void front_observe(struct front *f, const struct front_observer *observer)
-{
-    CHECK(f->hub != NULL);
-    front_hub_observe(f->hub, observer);
-}
-
 struct front_figures front_figures(const struct front *f)
 {
     struct front_figures figures = {0};

@@ -9,6 +9,7 @@
 struct engine;
 struct front;
 struct front_epoch;
+struct front_observer;
 
 struct front_parts {
     struct leaf *leaf;
@@ -16,6 +17,7 @@ struct front_parts {
     struct engine *engine; /* NULL: this node has no JetStream, and can be a front. */
     bool clustered;        /* It has routes. Such a node is never a front. */
     const bool *disk_bad;  /* Its disk is full or hangs while the others' are fine. */
+    const struct front_observer *observer; /* With an engine. It outlives the front. */
 };
 
 /* The sums over all remotes of a front, or over all fronts of a hub node. */
@@ -51,6 +53,8 @@ struct front_observer {
     /* An epoch has opened on this node. */
     void (*opened)(void *ctx, struct front_epoch *epoch, struct account *account);
     void (*client_left)(void *ctx, const struct front_departure *departure);
+    /* These deliveries, in runs as above, have found no client at the front. */
+    void (*unheard)(void *ctx, uint64_t holder, struct reader deliveries);
     /* A link has ended, also one in standby. The reason is CLOSE_CLIENT_CLOSED or CLOSE_READ_ERROR
      * if the front's side has ended it. */
     void (*link_ended)(void *ctx, uint64_t holder, enum close_reason why);
@@ -67,8 +71,6 @@ void front_reload(struct front *f);
 void front_park(struct front *f, const struct message *answer);
 /* On a front: tells the hub that this node stops on purpose. */
 void front_goodbye(struct front *f);
-/* A node with JetStream calls it before leaf_open. The observer must outlive the front. */
-void front_observe(struct front *f, const struct front_observer *observer);
 struct front_figures front_figures(const struct front *f);
 /* Adds the members "front", "front_sessions" and "missing_fronts" to an open JSON object; each only
  * if it has rows. Unless `account` is "", it describes only that one. */

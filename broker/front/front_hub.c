@@ -244,7 +244,7 @@ static void begin_epoch(struct hub_link *h)
     recall_serve(e, epoch);
     if (epoch->exact && epoch->number > 1) recall_begin(&h->recall);
     scheduler_push(&hub->starting, &h->in_starting);
-    hub->observer->opened(hub->observer->ctx, epoch, h->link->conn->account);
+    hub->parts.observer->opened(hub->parts.observer->ctx, epoch, h->link->conn->account);
 }
 
 static void session_applied(struct proposal *p, const void *result)
@@ -487,7 +487,7 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
 void front_hub_remove(struct leaf_link *link)
 {
     struct hub_link *h = link->extension;
-    const struct front_observer *observer = h->hub->observer;
+    const struct front_observer *observer = h->hub->parts.observer;
     struct conn *c = link->conn;
     CHECK(link->state == LEAF_DOWN);
     if (h->epoch != NULL) {
@@ -520,11 +520,6 @@ void front_hub_activated(struct leaf_link *link)
         if (other->link->state == LEAF_DOWN) front_hub_remove(other->link);
     }
     open_if_announced(h);
-}
-
-void front_hub_observe(struct front_hub *hub, const struct front_observer *observer)
-{
-    hub->observer = observer;
 }
 
 struct front_hub *front_hub_new(const struct front_parts *parts)

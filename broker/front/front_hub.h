@@ -12,6 +12,5 @@ void front_hub_free(struct front_hub *hub);
 void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t version);
 void front_hub_activated(struct leaf_link *link);
 void front_hub_remove(struct leaf_link *link);
-void front_hub_observe(struct front_hub *hub, const struct front_observer *observer);
 void front_hub_figures(const struct front_hub *hub, struct front_figures *out);
 void front_hub_describe(const struct front_hub *hub, const char *account, struct json_out *j);

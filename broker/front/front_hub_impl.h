@@ -14,7 +14,6 @@ struct front_hub {
     struct list links;     /* hub_link.in_hub: those that have asked or opened. */
     struct list unturned;  /* hub_link.in_turn */
     struct map by_session; /* The newest link of each session. */
-    const struct front_observer *observer;
     struct front_missing missing;
     struct answers parked; /* Of fronts that have stopped (broker/front_stop.h). */
     struct env_timer unpark;

@@ -113,17 +113,32 @@ void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_messa
 
 /* ---- channels ---- */
 
+/* Returns false if the rest of the payload is no list of runs. */
+static bool skip_runs(struct reader *r)
+{
+    size_t numbers = 0;
+    for (; reader_left(r) != 0 && !r->bad && numbers < 3 * (size_t)FRONT_MARKS; numbers++)
+        (void)reader_varint(r);
+    return !r->bad && reader_left(r) == 0 && numbers % 3 == 0;
+}
+
+static bool take_unheard(struct hub_link *h, struct reader *r)
+{
+    const struct front_observer *observer = h->hub->parts.observer;
+    const struct reader runs = *r;
+    if (h->state != HUB_OPEN || !skip_runs(r)) return false;
+    observer->unheard(observer->ctx, h->holder, runs);
+    return true;
+}
+
 static bool take_close(struct hub_link *h, struct reader *r)
 {
-    const struct front_observer *observer = h->hub->observer;
+    const struct front_observer *observer = h->hub->parts.observer;
     struct front_channel *channel = front_channels_get(&h->channels, h->from);
     struct front_departure d = {.account = h->link->conn->account,
                                 .by_client = reader_varint(r) != 0};
     d.deliveries = *r;
-    size_t numbers = 0;
-    for (; reader_left(r) != 0 && !r->bad && numbers < 3 * (size_t)FRONT_MARKS; numbers++)
-        (void)reader_varint(r);
-    if (r->bad || reader_left(r) != 0 || numbers % 3 != 0) return false;
+    if (!skip_runs(r)) return false;
     if (h->from == 0 || !list_empty(&channel->held)) return false;
     d.request = next_request(h);
     if (d.request == NULL) return false;
@@ -158,5 +173,6 @@ bool front_hub_requests_word(struct hub_link *h, struct text word, struct reader
     if (text_equal(word, TEXT("UNSUB"))) return front_channels_unsub(&h->channels, r);
     if (text_equal(word, TEXT("RIGHTS"))) return front_channels_rights(&h->channels, r);
     if (text_equal(word, TEXT("CLIENT"))) return front_channels_open(&h->channels, r);
+    if (text_equal(word, TEXT("UNHEARD"))) return take_unheard(h, r);
     return text_equal(word, TEXT("CLOSE")) && take_close(h, r);
 }

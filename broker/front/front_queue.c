@@ -97,6 +97,8 @@ static void retire_if_done(struct front_queue *q, struct front_client *c)
 {
     if (!has_left(c) || !list_empty(&c->waiting) || c->open != 0) return;
     if (c->closing || !c->known) {
+        CHECK(q->leaving >= c->left_by_itself);
+        q->leaving -= c->left_by_itself;
         front_clients_remove(&q->clients, c);
         return;
     }
@@ -340,6 +342,7 @@ void front_queue_left(struct front_queue *q, const struct conn *conn)
     c->left_by_itself = !q->listener->lame_duck && conn->kind == NULL &&
                         (conn->reason == CLOSE_CLIENT_CLOSED || conn->reason == CLOSE_READ_ERROR ||
                          conn->reason == CLOSE_WRITE_ERROR);
+    q->leaving += c->left_by_itself;
     (q->served ? retire_if_done : drop_stale)(q, c);
     send_more(q);
 }
@@ -465,18 +468,35 @@ static void take_report(struct front_queue *q, struct reader *reports)
     }
 }
 
+static void send_unheard(struct front_queue *q, struct front_runs *runs)
+{
+    struct writer w = {0};
+    front_marks_write_runs(runs, &w);
+    if (w.bytes != 0 && q->clients.link != NULL && link_takes(q))
+        leaf_send_extension(q->link, TEXT("UNHEARD"), writer_all(&w));
+    writer_free(&w);
+}
+
+/* The hub delivers to a client until it hears that the client has left. At other times no delivery
+ * is reported as unheard, since the hub might then repeat it without end. */
 void front_queue_turn(struct front_queue *q, struct leaf_link *link, struct reader *reports)
 {
+    struct front_runs unheard = {0};
+    bool someone_left = q->leaving != 0;
     reports->bad |= q->link == NULL && reader_left(reports) != 0;
     while (reader_left(reports) != 0 && !reports->bad)
         take_report(q, reports);
     LIST_DRAIN (struct queued, r, &q->arrived, node) {
         struct front_delivery delivery;
-        if (r->lm.m.deliver.bytes != 0 && front_marks_parse(r->lm.m.reply, &delivery))
-            front_marks_add(&q->marks, delivery);
+        struct sender *receiver = NULL;
+        bool delivers = r->lm.m.deliver.bytes != 0 && front_marks_parse(r->lm.m.reply, &delivery);
+        if (delivers) front_marks_add(&q->marks, delivery);
+        if (delivers && someone_left) r->lm.m.receiver = &receiver;
         leaf_receive_message(link, &r->lm);
+        if (delivers && someone_left && receiver == NULL) front_marks_give(&unheard, delivery);
         free(r);
     }
+    send_unheard(q, &unheard);
     q->arrived_bytes = 0;
     send_more(q);
     resume_clients(q);

@@ -22,6 +22,7 @@
  * 2 CLOSE     by the client; consumer key, first sequence and count, each
  *                             A request without a message, which ends its channel. It lists the
  *                             deliveries that the client may have left unacknowledged. It implies FROM 0.
+ * 2 UNHEARD   runs as in CLOSE    These deliveries found no client, just after one had left.
  *
  *   hub to front
  *   READY     node, index     It can serve; node 0: not before the cluster is upgraded.

@@ -1,6 +1,7 @@
 #include "broker/loss/loss.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "broker/client/conn.h"
 #include "broker/js/common/runtime.h"
@@ -8,7 +9,6 @@
 #include "broker/js/stream/key_owner.h"
 #include "broker/loss/lost_deliveries.h"
 #include "broker/loss/withdrawal.h"
-#include "cluster/net/address.h"
 #include "store/base/codec/header.h"
 
 struct loss {
@@ -86,16 +86,22 @@ static void act_after_barrier(struct loss *l, struct barrier what)
     propose_close(group, &b->proposal);
 }
 
+/* Other loopback addresses do not count: a service mesh's sidecar connects from 127.0.0.6. */
+static bool is_on_this_machine(const struct conn *c)
+{
+    char room[64];
+    const char *host = conn_address_host(c->address, room, sizeof room);
+    return strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0;
+}
+
 /* A proxy may have cut the connection of a client on another machine, so its keys stay. */
 void loss_client_closed(struct loss *l, const struct conn *c)
 {
     struct sender *s = c->sender;
-    char host[64];
     if (!is_active(l) || s->kind != SENDER_CLIENT || !is_by_other_side(c->reason) ||
         c->listener->lame_duck)
         return;
-    bool withdraws =
-        s->owns_keys && address_is_loopback(conn_address_host(c->address, host, sizeof host));
+    bool withdraws = s->owns_keys && is_on_this_machine(c);
     if (withdraws || s->unacked != NULL)
         act_after_barrier(l, (struct barrier){.client = sender_ref(s), .withdraws = withdraws});
 }
@@ -110,6 +116,12 @@ static void on_client_left(void *ctx, const struct front_departure *d)
     lost_deliveries_of_client(&l->deliveries, d);
     withdrawal_closed(&l->withdrawals, d->account, epoch->holder, d->request->channel ^ epoch->salt,
                       d->request);
+}
+
+static void on_unheard(void *ctx, uint64_t holder, struct reader deliveries)
+{
+    struct loss *l = ctx;
+    if (is_active(l)) lost_deliveries_unheard(&l->deliveries, holder, deliveries);
 }
 
 static void on_opened(void *ctx, struct front_epoch *epoch, struct account *account)
@@ -157,7 +169,7 @@ static void on_report(void *ctx, node_id from, struct reader *r)
 
 /* ---- life ---- */
 
-struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front)
+struct loss *loss_new(struct engine *e, struct leaf *leaf)
 {
     if (e == NULL) return NULL;
     struct loss *l = check_alloc(sizeof *l);
@@ -169,13 +181,20 @@ struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front)
     presence_start(&l->presence);
     withdrawal_start(&l->withdrawals);
     lost_deliveries_start(&l->deliveries, e);
-    l->observer = (struct front_observer){
-        .opened = on_opened, .client_left = on_client_left, .link_ended = on_link_ended, .ctx = l};
-    front_observe(front, &l->observer);
+    l->observer = (struct front_observer){.opened = on_opened,
+                                          .client_left = on_client_left,
+                                          .unheard = on_unheard,
+                                          .link_ended = on_link_ended,
+                                          .ctx = l};
     e->marker_stored = on_marker;
     e->fronts_reported = on_report;
     e->fronts_ctx = l;
     return l;
+}
+
+const struct front_observer *loss_observer(const struct loss *l)
+{
+    return l == NULL ? NULL : &l->observer;
 }
 
 void loss_free(struct loss *l)

@@ -6,7 +6,9 @@
 struct loss;
 
 /* Returns NULL on a node without an engine. The other functions accept that. */
-struct loss *loss_new(struct engine *e, struct leaf *leaf, struct front *front);
+struct loss *loss_new(struct engine *e, struct leaf *leaf);
+/* Returns the observer for front_new. */
+const struct front_observer *loss_observer(const struct loss *l);
 /* Call it after front_free, and before engine_free. */
 void loss_free(struct loss *l);
 /* A direct client's connection has closed. */

@@ -8,6 +8,7 @@
 struct lost_run {
     uint64_t key; /* See run_key. */
     uint64_t first, count;
+    enum recall_fate fate;
 };
 
 struct lost_batch {
@@ -39,15 +40,18 @@ static int compare_delivery(const void *delivery, const void *run)
     return within ? 0 : compare_runs(d, r);
 }
 
-static bool is_gone(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
+static enum recall_fate
+fate_of(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
 {
     const struct lost_batch *b = CONTAINER_OF(r, struct lost_batch, recall);
-    if (map_get_u64(&b->fronts, p->holder) != NULL) return true;
+    if (map_get_u64(&b->fronts, p->holder) != NULL) return RECALL_LOST;
+    if (b->run_count == 0) return RECALL_STAYS;
     const struct lost_run delivery = {
         .key = run_key(p->holder, recall_consumer_key(c->stream->config.name, c->name)),
         .first = p->cseq};
-    return b->run_count != 0 &&
-           bsearch(&delivery, b->runs, b->run_count, sizeof *b->runs, compare_delivery) != NULL;
+    const struct lost_run *run =
+        bsearch(&delivery, b->runs, b->run_count, sizeof *b->runs, compare_delivery);
+    return run == NULL ? RECALL_STAYS : run->fate;
 }
 
 static void batch_free(struct lost_batch *b)
@@ -86,24 +90,33 @@ static struct lost_batch *next_batch(struct lost_deliveries *l)
 {
     if (l->next == NULL) {
         l->next = check_alloc(sizeof *l->next);
-        l->next->recall = (struct recall){.engine = l->engine, .gone = is_gone};
+        l->next->recall = (struct recall){.engine = l->engine, .fate = fate_of};
     }
     scheduler_push(&l->task, &l->in_task);
     return l->next;
 }
 
-void lost_deliveries_of_client(struct lost_deliveries *l, const struct front_departure *d)
+static void add_runs(struct lost_batch *b, uint64_t holder, struct reader r, enum recall_fate fate)
 {
-    struct reader r = d->deliveries;
-    if (reader_left(&r) == 0) return;
-    struct lost_batch *b = next_batch(l);
     while (reader_left(&r) != 0 && !r.bad) {
-        struct lost_run run = {.key = run_key(d->request->epoch->holder, reader_varint(&r))};
+        struct lost_run run = {.key = run_key(holder, reader_varint(&r)), .fate = fate};
         run.first = reader_varint(&r);
         run.count = reader_varint(&r);
         ARRAY_ROOM(b->runs, b->run_max, b->run_count + 1, 16);
         b->runs[b->run_count++] = run;
     }
+}
+
+void lost_deliveries_unheard(struct lost_deliveries *l, uint64_t holder, struct reader runs)
+{
+    add_runs(next_batch(l), holder, runs, RECALL_UNSENT);
+}
+
+void lost_deliveries_of_client(struct lost_deliveries *l, const struct front_departure *d)
+{
+    if (reader_left(&d->deliveries) == 0) return;
+    struct lost_batch *b = next_batch(l);
+    add_runs(b, d->request->epoch->holder, d->deliveries, RECALL_LOST);
     ARRAY_ROOM(b->requests, b->request_max, b->request_count + 1, 8);
     b->requests[b->request_count++] = front_request_ref(d->request);
 }

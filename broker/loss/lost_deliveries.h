@@ -21,3 +21,5 @@ void lost_deliveries_stop(struct lost_deliveries *l);
 void lost_deliveries_of_client(struct lost_deliveries *l, const struct front_departure *d);
 /* Takes back all deliveries of a front. */
 void lost_deliveries_of_front(struct lost_deliveries *l, uint64_t holder);
+/* Takes back deliveries that no client of the front has got. They use up none of max_deliver. */
+void lost_deliveries_unheard(struct lost_deliveries *l, uint64_t holder, struct reader runs);

@@ -21,7 +21,7 @@ static void add_consumers(struct recall *r, const struct stream *s, size_t *max)
 void recall_begin(struct recall *r)
 {
     size_t max = 0;
-    CHECK((r->holder != 0) != (r->gone != NULL) && r->consumers == NULL);
+    CHECK((r->holder != 0) != (r->fate != NULL) && r->consumers == NULL);
     r->until_ns = state_now(r->engine->o.state).ns;
     /* A front also gets deliveries of other accounts, through imports. */
     LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node)
@@ -52,8 +52,10 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c)
          n++) {
         r->after = p.sseq;
         if (p.holder == 0 || p.delay_ns >= 0) continue;
-        if (r->gone != NULL) {
-            if (r->gone(r, c, &p)) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
+        if (r->fate != NULL) {
+            enum recall_fate fate = r->fate(r, c, &p);
+            if (fate == RECALL_LOST) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
+            if (fate == RECALL_UNSENT) take_back(r->engine, c, &p);
         } else if (p.holder == r->holder && p.time_ns <= r->until_ns && r->lost(r, c, p.cseq)) {
             take_back(r->engine, c, &p);
             r->proposed = true;

@@ -10,14 +10,21 @@
 #include "broker/js/common/js.h"
 
 /* One pass over the messages that a front holds. */
+enum recall_fate {
+    RECALL_STAYS,
+    RECALL_LOST,   /* Its receiver is gone. The delivery counts towards max_deliver. */
+    RECALL_UNSENT, /* No client has got it. */
+};
+
 struct recall {
     struct engine *engine;
     uint64_t holder;
     /* Returns whether to take back the delivery with this consumer sequence. */
     bool (*lost)(struct recall *r, const struct consumer *c, uint64_t cseq);
-    /* In place of `holder` and `lost`, for gannet.redeliver_on_loss: returns whether the receiver
-     * of this delivery is gone. Such a delivery counts towards max_deliver. */
-    bool (*gone)(struct recall *r, const struct consumer *c, const struct consumer_pending *p);
+    /* In place of `holder` and `lost`, for gannet.redeliver_on_loss. */
+    enum recall_fate (*fate)(struct recall *r,
+                             const struct consumer *c,
+                             const struct consumer_pending *p);
     int64_t until_ns;    /* The log's time at the start. Later deliveries stay. */
     uint32_t *consumers; /* The ids of those that remain; the pass is at the last one. */
     size_t count;
@@ -34,7 +41,7 @@ static inline uint64_t recall_consumer_key(struct text stream, struct text consu
     return map_hash(map_hash(0, stream), consumer);
 }
 
-/* Starts a pass. The caller has set `engine`, and either `holder` and `lost`, or `gone`. */
+/* Starts a pass. The caller has set `engine`, and either `holder` and `lost`, or `fate`. */
 void recall_begin(struct recall *r);
 /* Proposes to take back the next few messages. After RECALL_READING, wait a moment for the disk. */
 enum recall_result recall_step(struct recall *r);

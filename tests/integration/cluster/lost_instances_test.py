@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import signal
+import socket
 
 import pytest
 
@@ -126,6 +127,16 @@ def test_only_the_keys_that_a_closed_client_wrote_last_are_withdrawn(make_hub, t
     living.close()
 
 
+def test_a_sidecar_that_closes_a_connection_withdraws_nothing(make_hub):
+    node = make_hub().nodes[0]
+    with socket.create_connection(("127.0.0.1", node.port), WAIT_S, ("127.0.0.6", 0)) as sidecar:
+        sidecar.sendall(b'CONNECT {"verbose":false}\r\nPUB %skey 7\r\naddress\r\n' % PREFIX.encode())
+        wait_key(node, "key", b"address")
+    eventually(lambda: node.json("/varz")["connections"] == 0)
+    settle(node, node)
+    assert look_up(node, "key") == b"address"
+
+
 def test_a_bucket_without_the_metadata_stores_and_keeps_what_it_gets(make_hub):
     hub = make_hub(owned=False)
     node = hub.nodes[0]
@@ -206,6 +217,63 @@ def test_a_restarted_front_does_not_take_its_new_clients_for_the_earlier_ones(ma
         register(front, f"leaving{n}").close()
     settle(front, node)
     assert [look_up(node, f"living{n}") for n in range(10)] == [b"address"] * 10 and clients
+
+
+def test_a_mirror_and_a_republish_follow_a_withdrawal_and_a_return(make_hub):
+    hub = make_hub(republish={"src": PREFIX + ">", "dest": "seen.>"})
+    node = hub.nodes[0]
+    node.api("STREAM.CREATE.copy", {"name": "copy", "mirror": {"name": BUCKET}})
+    node.api("STREAM.CREATE.seen", {"name": "seen", "subjects": ["seen.>"]})
+    _, there = served(hub, "here", "there")
+
+    def wait_copies(count):
+        for name in ("copy", "seen"):
+            eventually(lambda name=name: node.messages(stream=name) == count, WAIT_S, f"{count} messages in {name}")
+
+    client = register(there, "key")
+    wait_copies(1)
+    there.send_signal(signal.SIGSTOP)
+    wait_copies(2)
+    there.send_signal(signal.SIGCONT)
+    wait_copies(3)
+    client.close()
+    wait_copies(4)
+    assert look_up(node, "key") == "closed"
+
+
+def test_cut_links_and_reloads_take_nothing_from_a_living_client(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    front, canary = served(hub, "front", "canary")
+    consumer(node)
+    living, sub = join(front)
+    living.js_pub(PREFIX + "key", b"address")
+    publish(node, b"held")
+    assert sub.next(WAIT_S).data == b"held"
+    for each in (node, front):
+        each.reload()
+    hub.cables["n1"].cut()
+    for each in (front, canary):
+        settle(each, node)
+    client = register(canary, "canary")
+    canary.send_signal(signal.SIGSTOP)  # Its withdrawal shows that a verdict on the other has had its time.
+    wait_key(node, "canary", "silent")
+    publish(node, b"end")
+    assert (sub.next(WAIT_S).data, look_up(node, "key")) == (b"end", b"address") and client
+
+
+def test_a_stall_of_the_hub_withdraws_nothing(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    first, second, canary = served(hub, "first", "second", "canary")
+    clients = [register(front, front.name) for front in (first, second, canary)]
+    node.send_signal(signal.SIGSTOP)
+    first.wait_log("FRONT-WAITS")
+    node.send_signal(signal.SIGCONT)
+    settle(canary, node)
+    canary.send_signal(signal.SIGSTOP)
+    wait_key(node, "canary", "silent")
+    assert node.metric("nats_gannet_keys_withdrawn_total") == 2 and clients
 
 
 def test_the_profile_for_ocis_switches_both_on(make_hub):
@@ -303,6 +371,24 @@ def test_what_a_lost_member_held_goes_to_the_others(make_hub, loss, push):
     publish(node, *[b"new"] * 6)
     later = [kept.next(WAIT_S) for _ in range(6)]
     assert [(message.data, deliveries(message)) for message in later] == [(b"new", 1)] * 6 and neighbour
+
+
+@pytest.mark.parametrize("push", [True, False], ids=["push", "pull"])
+def test_a_message_on_its_way_to_a_lost_member_goes_to_the_others(make_hub, push):
+    hub = make_hub()
+    node, cable = hub.nodes[0], hub.cables["n1"]
+    (front,) = served(hub, "f1")
+    consumer(node, push, max_deliver=1)
+    lost, _ = join(front, push)
+    cable.to_front.clear()
+    publish(node, b"on its way")
+    eventually(lambda: node.api("CONSUMER.INFO.events.g")["num_ack_pending"] == 1)
+    lost.close()
+    eventually(lambda: front.json("/varz")["connections"] == 0)
+    cable.mend()
+    living, sub = join(node, push)
+    again = sub.next(WAIT_S)
+    assert (again.data, deliveries(again)) == (b"on its way", 1) and living
 
 
 def test_nothing_is_taken_from_a_living_member(make_hub):
