@@ -11,6 +11,7 @@
 //	ocisload history  -urls A,B,C [...]   16 clients that record every request, for tests/chaos/front
 //	ocisload upload   -urls A,B,C [...]   a benchmark of the requests of one upload
 //	ocisload tenants  -urls A,B,C [...]   a benchmark of many ocis, each in its own account
+//	ocisload lost     -urls A [...]       the processes of tests/bench/lost_instances
 package main
 
 import (
@@ -118,9 +119,9 @@ func report(v any) {
 
 func main() {
 	commands := map[string]func([]string){"roles": roles, "registry": registryBench, "rewrite": rewrite, "fill": fill,
-		"inflight": inflight, "history": history, "upload": uploadBench, "tenants": tenantsBench}
+		"inflight": inflight, "history": history, "upload": uploadBench, "tenants": tenantsBench, "lost": lost}
 	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill|inflight|history|upload|tenants -urls URL[,URL...] [flags]; -h tells them")
+		fmt.Fprintln(os.Stderr, "usage: ocisload roles|registry|rewrite|fill|inflight|history|upload|tenants|lost -urls URL[,URL...] [flags]; -h tells them")
 		os.Exit(2)
 	}
 	commands[os.Args[1]](os.Args[2:])
