@@ -1,7 +1,7 @@
 /* version.h - the versions that this program reports. */
 #pragma once
 
-#define VERSION_GANNET "0.3.0"
+#define VERSION_GANNET "0.4.0"
 
 /* Clients switch features on by this version, so it is the newest nats-server whose features
  * Gannet has. Newer features are refused with the protocol's own errors. */
