@@ -21,12 +21,14 @@
 
 #include "broker/account/permissions.h"
 #include "broker/core/denied_store.h"
+#include "broker/core/sender.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/js_info.h"
 #include "broker/js/codec/restore_input.h"
 #include "broker/js/codec/restore_sources.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/disk_room.h"
+#include "broker/js/common/engine_read.h"
 #include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
 #include "store/state/config/stream_rules.h"
@@ -69,6 +71,7 @@ struct restore {
     bool working; /* restore_work is on the stack. */
     bool stopped;
     struct permissions *rights; /* As in api_call. */
+    struct sender *from;        /* Of the latest chunk; a reference, or NULL. */
     struct stream_config config;
     struct advisory_transfer advisory;
     struct arena arena; /* Holds the advisory's client. */
@@ -112,6 +115,7 @@ static void restore_release(struct restore *r)
     restore_input_close(&r->input);
     stream_config_free(&r->config);
     permissions_free(r->rights);
+    sender_release(r->from);
     free(r);
 }
 
@@ -136,8 +140,10 @@ static void propose_step(struct engine *e, enum restore_step step, uint32_t stre
     propose_close(e->o.group, NULL);
 }
 
-static void delete_unfinished(struct engine *e, uint32_t stream)
+/* The sender gets its error before the deletion is applied, so its next request waits for that. */
+static void delete_unfinished(struct engine *e, uint32_t stream, const struct sender *from)
 {
+    engine_read_note_write(e, from);
     if (restore_rules_as_stored(e->o.state)) {
         propose_step(e, RESTORE_ABORT, stream);
         return;
@@ -151,7 +157,7 @@ static void restore_abort(struct restore *r)
 {
     if (r->stopped) return;
     restore_stop(r);
-    delete_unfinished(r->engine, r->stream);
+    delete_unfinished(r->engine, r->stream, r->from);
 }
 
 static void restore_await_chunk(struct restore *r)
@@ -489,6 +495,8 @@ static bool restore_receive(struct sub *sub, const struct message *m)
     size_t bytes = sizeof(struct restore_chunk) + m->reply.bytes + m->body.bytes;
     if (m->deliver.bytes != 0) return false; /* A consumer's delivery is no chunk. */
     if (r->finishing) return false;
+    sender_release(r->from);
+    r->from = sender_ref(m->from);
     restore_await_chunk(r);
     if (r->queued_bytes + bytes > QUEUED_BYTES_MAX) {
         restore_refuse(r, m->reply, "too many chunks were sent without waiting for their answers");
@@ -599,7 +607,7 @@ static int restore_begun(struct api_call *c, const struct apply_result *res)
     stop_replaced(c->engine, 0);
     if (c->account->restores < JS_TRANSFERS_MAX) return restore_open(c, res->stream);
     /* Other requests took the free places while this one was proposed. */
-    delete_unfinished(c->engine, res->stream->id);
+    delete_unfinished(c->engine, res->stream->id, c->from);
     return JS_INSUFFICIENT_RESOURCES;
 }
 

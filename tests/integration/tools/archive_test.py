@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import backups
+import injection
 from archives import END, entry, frame, restore, start, varint
 
 
@@ -43,6 +44,17 @@ def client(env):
 
 def test_a_malformed_archive_is_refused_and_leaves_nothing(client):
     for data, reason in BAD:
+        assert reason in restore(client, data)["error"]["description"], data
+        assert client.api("STREAM.NAMES")["total"] == 0
+
+
+def test_a_refused_archive_is_gone_for_the_next_request_on_a_slow_disk(env):
+    env.only_gannet()
+    node = env.server(start=False)
+    faults = injection.DiskFaults(node)
+    client = backups.login(node.start().wait_jetstream())
+    faults.slow_syncs(100)
+    for data, reason in (BAD[0], BAD[2], BAD[-1]):  # Refused at a chunk, at the end, and when it is applied.
         assert reason in restore(client, data)["error"]["description"], data
         assert client.api("STREAM.NAMES")["total"] == 0
 
