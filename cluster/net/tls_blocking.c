@@ -1,5 +1,6 @@
 #include "cluster/net/tls_blocking.h"
 
+#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -23,6 +24,12 @@ static int fail(struct tls_blocking *t, const char *what, const char *file)
                    reason == NULL ? "the connection was closed or timed out" : reason);
     ERR_clear_error();
     return E_NET;
+}
+
+/* Returns true if the last call failed only because the process was stopped and continued. */
+static bool interrupted(const struct tls_blocking *t)
+{
+    return errno == EINTR && (SSL_want_read(t->ssl) || SSL_want_write(t->ssl));
 }
 
 static int load_files(struct tls_blocking *t, const struct tls_blocking_options *o)
@@ -74,7 +81,11 @@ int tls_blocking_open(int fd, const struct tls_blocking_options *o, struct tls_b
     t->ssl = SSL_new(t->context);
     if (t->ssl == NULL || SSL_set_fd(t->ssl, fd) != 1 || !expect_host(t->ssl, o->host, o->alias))
         return fail(t, "cannot start TLS", "");
-    return SSL_connect(t->ssl) == 1 ? 0 : fail(t, "TLS handshake failed", "");
+    do {
+        errno = 0;
+        if (SSL_connect(t->ssl) == 1) return 0;
+    } while (interrupted(t));
+    return fail(t, "TLS handshake failed", "");
 }
 
 int tls_blocking_read(struct tls_blocking *t, void *to, size_t bytes, size_t *got)
@@ -89,7 +100,11 @@ int tls_blocking_write(struct tls_blocking *t, const void *from, size_t bytes)
 {
     size_t sent = 0;
     ERR_clear_error();
-    return SSL_write_ex(t->ssl, from, bytes, &sent) == 1 ? 0 : fail(t, "cannot send", "");
+    do {
+        errno = 0;
+        if (SSL_write_ex(t->ssl, from, bytes, &sent) == 1) return 0;
+    } while (interrupted(t));
+    return fail(t, "cannot send", "");
 }
 
 bool tls_blocking_pending(const struct tls_blocking *t)

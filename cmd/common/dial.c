@@ -18,6 +18,16 @@ static void limit_wait(int fd, int option, int seconds)
     (void)setsockopt(fd, SOL_SOCKET, option, &wait, sizeof wait);
 }
 
+/* On a socket with a timeout, every blocking call fails with EINTR when the process is stopped and
+ * continued, even without a signal handler. A repeated connect waits for the first attempt. */
+static int connect_to(int fd, const struct addrinfo *a)
+{
+    while (connect(fd, a->ai_addr, a->ai_addrlen) != 0) {
+        if (errno != EINTR) return errno == EALREADY ? EINPROGRESS : errno;
+    }
+    return 0;
+}
+
 int dial_tcp(const char *host, const char *port, int connect_s, int wait_s, int *unknown)
 {
     const int on = 1;
@@ -32,8 +42,8 @@ int dial_tcp(const char *host, const char *port, int connect_s, int wait_s, int 
         limit_wait(fd, SO_RCVTIMEO, wait_s);
         limit_wait(fd, SO_SNDTIMEO, connect_s);
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        if (connect(fd, a->ai_addr, a->ai_addrlen) == 0) break;
-        failure = errno;
+        failure = connect_to(fd, a);
+        if (failure == 0) break;
         (void)close(fd);
         fd = -1;
     }
@@ -56,15 +66,26 @@ static const char *request_for(struct arena *a,
                        bearer ? arena_print(a, "Authorization: Bearer %s\r\n", token) : "");
 }
 
+static ssize_t receive(int fd, char *buffer, size_t bytes)
+{
+    for (;;) {
+        ssize_t got = recv(fd, buffer, bytes, 0);
+        if (got >= 0 || errno != EINTR) return got;
+    }
+}
+
 /* Sends the request and reads until the server closes the connection. */
 static int exchange(int fd, const char *request, struct writer *body)
 {
     struct writer all = {0};
     struct http_answer answer = {.body = body};
     char buffer[KIB(16)];
-    ssize_t got = send(fd, request, strlen(request), MSG_NOSIGNAL);
+    ssize_t got = 0;
+    do {
+        got = send(fd, request, strlen(request), MSG_NOSIGNAL);
+    } while (got < 0 && errno == EINTR);
     while (got > 0 && all.bytes < HTTP_BYTES_MAX &&
-           (got = recv(fd, buffer, sizeof buffer, 0)) > 0) {
+           (got = receive(fd, buffer, sizeof buffer)) > 0) {
         writer_put(&all, buffer, (size_t)got);
         if (all.base[0] != 'H') break; /* A client port greets with INFO and stays open. */
     }

@@ -1,10 +1,14 @@
 """`gannet import` from real nats-servers, 2.10 and the current one, with faults in the source."""
 
+import fcntl
+import os
 import re
 import signal
+import socket
 import subprocess
 import time
 from collections.abc import Iterator
+from pathlib import Path
 from subprocess import PIPE, STDOUT
 from typing import Any
 
@@ -95,8 +99,8 @@ def state(client: natsraw.Client, stream: str) -> tuple[int, ...]:
 def background(env: runner.Env) -> Iterator[Any]:
     started = []
 
-    def start(*words: str) -> subprocess.Popen[str]:
-        started.append(subprocess.Popen([env.binary, *words], stdout=PIPE, stderr=STDOUT, text=True))
+    def start(*words: str, stdout: int = PIPE) -> subprocess.Popen[str]:
+        started.append(subprocess.Popen([env.binary, *words], stdout=stdout, stderr=STDOUT, text=True))
         return started[-1]
 
     yield start
@@ -276,18 +280,49 @@ def test_a_source_that_changes_is_not_reported_as_copied(env: runner.Env, backgr
     add_stream(client, "A", 1, 10)
     add_stream(client, "B", 1, 5000, retention="workqueue")
     new, target = start_target(env)
-    running = background(*ends(old, new))
-    assert running.stdout.readline().startswith("A: 10 messages")
-    running.send_signal(signal.SIGSTOP)
-    publish(client, "A", 1)
-    publish(client, "B", 1)
-    add_stream(client, "C", 1, 1)
-    running.send_signal(signal.SIGCONT)
-    told = running.stdout.read()
+    reading, writing = os.pipe()
+    os.write(writing, b"\n" * fcntl.fcntl(writing, fcntl.F_GETPIPE_SZ))  # A full pipe holds the tool at its first line.
+    running = background(*ends(old, new), stdout=writing)
+    os.close(writing)
+    with open(reading) as output:
+        servers.eventually(lambda: target.api("STREAM.INFO.A")["config"].get("subjects") == ["A.*"], 60, "the end of A")
+        publish(client, "A", 1)
+        publish(client, "B", 1)
+        add_stream(client, "C", 1, 1)
+        told = output.read().lstrip()
     assert running.wait() == 1
+    assert told.startswith("A: 10 messages")
     assert "A: the target has 10 messages up to 10, the source 11 up to 11" in told
     assert "C: was created during the import" in told
+    assert "B: 5001 messages" in told
     assert state(target, "B") == (5001, 1, 5001)
+
+
+def stop_and_continue(process: subprocess.Popen[str]) -> None:
+    """Interrupts the call in which the process sleeps."""
+    stat = Path(f"/proc/{process.pid}/stat")
+    for status, number in (("S", signal.SIGSTOP), ("T", signal.SIGCONT)):
+        servers.eventually(lambda status=status: stat.read_text().rpartition(")")[2].split()[0] == status, 30)
+        process.send_signal(number)
+
+
+def test_a_tool_that_is_stopped_and_continued_goes_on_connecting(env: runner.Env, background: Any) -> None:
+    env.only_gannet()
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as listener, socket.socket() as filler:
+        listener.settimeout(30)
+        port = listener.getsockname()[1]
+        filler.connect(("127.0.0.1", port))  # While the backlog is full, the tool waits in connect().
+        running = background("import", "--dry-run", "--from", f"127.0.0.1:{port}", "--from-tlsfirst")
+        sockets = Path(f"/proc/{running.pid}/net/tcp")
+        servers.eventually(lambda: f":{port:04X} 02 " in sockets.read_text(), 30, "the state SYN_SENT")
+        stop_and_continue(running)
+        listener.accept()[0].close()
+        with listener.accept()[0] as tool_side:
+            assert tool_side.recv(4096)
+            stop_and_continue(running)  # It now waits in the TLS handshake.
+            tool_side.sendall(b"this is not TLS\r\n")
+            told = running.stdout.read()
+    assert "TLS handshake failed" in told and "closed or timed out" not in told
 
 
 def test_resume_compares_the_streams_that_it_skips(env: runner.Env) -> None:
