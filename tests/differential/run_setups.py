@@ -5,6 +5,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import functools
+import multiprocessing
 import os
 import random
 import shutil
@@ -13,7 +14,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests" / "lib"))
@@ -31,6 +32,7 @@ import network  # noqa: E402
 import servers  # noqa: E402
 
 TRIES = 5  # A probe is repeated while the servers differ, because subscriptions may still be on their way.
+ENDING_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 FAILURES = (Violation, natsraw.NatsError, OSError, AssertionError, RuntimeError)
 
 
@@ -166,6 +168,39 @@ def try_script(args: argparse.Namespace, name: str, script: list[Step]) -> Outco
     return outcome
 
 
+def interrupt(*_: object) -> NoReturn:
+    """Unwinds the process, which removes its servers and mounts. Further signals must not disturb that."""
+    for number in ENDING_SIGNALS:
+        signal.signal(number, lambda *_: None)
+    raise KeyboardInterrupt
+
+
+def try_in_worker(args: argparse.Namespace, name: str, script: list[Step]) -> Outcome:
+    try:
+        return try_script(args, name, script)
+    except KeyboardInterrupt:
+        os._exit(1)  # The pool would take the interrupt for a result, and give this worker the next script.
+
+
+def try_all(args: argparse.Namespace, scripts: dict[str, list[Step]]) -> list[Outcome]:
+    for number in ENDING_SIGNALS:
+        signal.signal(number, interrupt)  # The workers inherit this.
+    pool = concurrent.futures.ProcessPoolExecutor(args.jobs)
+    try:
+        futures = [pool.submit(try_in_worker, args, name, script) for name, script in scripts.items()]
+        return [future.result() for future in futures]
+    except KeyboardInterrupt:
+        workers = multiprocessing.active_children()
+        for worker in workers:
+            worker.terminate()
+        for worker in workers:
+            worker.join()
+        print("interrupted", file=sys.stderr, flush=True)
+        os._exit(1)  # The shutdown of a pool can hang when its workers are gone.
+    finally:
+        pool.shutdown(cancel_futures=True)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("scripts", nargs="*", type=Path, help="scripts to run instead of seeds")
@@ -181,12 +216,10 @@ def main() -> int:
     if not args.peer:
         parser.error("name a nats-server with --peer or NATS_SERVER")
     args.shrink = not args.scripts if args.shrink is None else args.shrink
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Servers and mounts are removed on the way out.
     args.out.mkdir(parents=True, exist_ok=True)
     scripts = {path.stem: setup_script.read(path) for path in args.scripts}
     scripts = scripts or {f"seed-{seed}": setup_script.draw(seed) for seed in range(args.seed, args.seed + args.count)}
-    with concurrent.futures.ProcessPoolExecutor(args.jobs) as pool:
-        outcomes = list(pool.map(functools.partial(try_script, args), scripts, scripts.values()))
+    outcomes = try_all(args, scripts)
     failed = sum(outcome.kind is not None for outcome in outcomes)
     print(f"{sum(outcome.compared for outcome in outcomes)} results were compared with nats-server's")
     print(f"{len(outcomes) - failed} passed, {failed} failed, 0 skipped")
