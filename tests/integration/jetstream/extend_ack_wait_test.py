@@ -9,6 +9,7 @@ import pytest
 
 from js_helpers import SECOND, consumer, make, publish, sequences
 from natsraw import ack_info
+from servers import eventually
 
 EXTEND = {"gannet.extend_ack_wait": "true"}
 WAIT = 2 * SECOND
@@ -69,11 +70,17 @@ def test_the_messages_of_a_stopped_member_go_to_the_one_that_works(env):
     env.only_gannet()
     node = env.server().wait_jetstream()
     worker, stopped = node.client(), node.client()
-    group(worker, deliver_subject="deliver.g", deliver_group="g")
+    make(worker)
+    publish(worker, "s.a", 400)  # Before there is a consumer, since this may take longer than the ack wait.
     working, waiting = member(worker), member(stopped)
-    publish(worker, "s.a", 400)
-    worker.flush()
-    stopped.flush()
+    group(worker, deliver_subject="deliver.g", deliver_group="g")
+
+    def all_arrived():
+        worker.flush()
+        stopped.flush()
+        return len(working.msgs) + len(waiting.msgs) >= 400
+
+    eventually(all_arrived, 20)
     queue, lost = list(working.msgs), set(sequences(list(waiting.msgs)))
     working.msgs.clear()
     waiting.msgs.clear()

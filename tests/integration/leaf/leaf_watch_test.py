@@ -95,6 +95,7 @@ def test_connz_accstatz_and_varz_show_a_link(env, program):
     port = servers.free_port()
     hub = start(env, "hub", listens(port) + "accounts { SHOP { users: [{user: shop, password: p}] } }", program)
     link = RawLeaf(port, **{"user": "shop", "pass": "p"})
+    assert link.flush()  # A nats-server counts for no account what it reads together with CONNECT.
     link.send("LS+ news\r\nLMSG order 3\r\nabc\r\n")
     assert link.flush() and link.flush()  # A nats-server counts its input after it has answered the first PING.
     (row,) = hub.json("/connz?auth=1&subs=1&acc=SHOP&filter_subject=news")["connections"]
@@ -108,6 +109,7 @@ def test_connz_accstatz_and_varz_show_a_link(env, program):
     assert (shop()["conns"], shop()["leafnodes"], shop()["received"]["leafs"]) == (0, 1, {"msgs": 1, "bytes": 3})
     client = hub.login("shop")
     client.pub("news", b"12345")
+    client.flush()
     client.flush()
     assert shop()["sent"]["leafs"] == {"msgs": 1, "bytes": 5}
     varz = hub.json("/varz")

@@ -133,6 +133,7 @@ def test_resumed_work_that_still_crashes_is_suspended_again(env, monkeypatch):
 def test_a_kill_suspends_nothing(env):
     node, client = started(env)
     begin_work(client, "picking")
+    eventually(lambda: messages(client, "SINK"), 30)  # The publish had no ack, so an earlier kill could lose it.
     for _ in range(3):
         node.kill()
         client = node.start().wait_jetstream().client()
