@@ -152,6 +152,8 @@ bool leaf_route_listens(const struct leaf_link *link, struct text subject, struc
 bool leaf_may_send(const struct leaf_link *link, struct text subject, struct text queue);
 /* Writes a message, without the checks and the `outgoing` hook. False: it was dropped. */
 bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm);
+/* Counts a message that the link does not carry, and logs the 1st, 2nd, 4th ... of them. */
+void leaf_messages_drop(struct leaf_link *link, struct text subject, const char *why);
 /* Writes `EXT <words> <size>` and a payload. Only for a Gannet; `words` is not empty. */
 void leaf_send_extension(struct leaf_link *link, struct text words, struct text payload);
 /* Checks and routes a message as if it had just arrived, without the `incoming` hook. */

@@ -20,8 +20,7 @@
     8 /* A reply subject has at least so many before the `@`; names may hold one too. */
 #define SLOW_NOTICE_NS (2 * NS_PER_S) /* A notice outlasts the pause by half to all of this. */
 
-/* The log tells of a link's 1st, 2nd, 4th ... dropped message. */
-static void drop(struct leaf_link *link, struct text subject, const char *why)
+void leaf_messages_drop(struct leaf_link *link, struct text subject, const char *why)
 {
     uint64_t count = ++link->dropped;
     link->leaf->stats.dropped++;
@@ -88,11 +87,11 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
     size_t bytes = m->header.bytes + m->body.bytes;
     if (link->state != LEAF_ACTIVE) return false;
     if (link->payload_bytes_max != 0 && bytes > link->payload_bytes_max) {
-        drop(link, route, "it exceeds the other side's max_payload");
+        leaf_messages_drop(link, route, "it exceeds the other side's max_payload");
         return false;
     }
     if (route.bytes > LIMIT_SUBJECT_BYTES || reply.bytes > LIMIT_SUBJECT_BYTES) {
-        drop(link, route, "its subject or reply subject is too long");
+        leaf_messages_drop(link, route, "its subject or reply subject is too long");
         return false;
     }
     if (!conn_has_space(link->conn, m)) return false;
@@ -157,7 +156,7 @@ static void on_arrived(struct sender *s, const struct message *m, const char *re
     struct leaf_traffic *traffic = &leaf_account_of(link->leaf, m->account)->traffic;
     traffic->in_msgs++;
     traffic->in_bytes += m->header.bytes + m->body.bytes;
-    if (refusal != NULL) drop(link, message_route(m), refusal);
+    if (refusal != NULL) leaf_messages_drop(link, message_route(m), refusal);
 }
 
 static void on_answer(struct sender *s, const struct message *m)

@@ -161,6 +161,16 @@ static void choose(const struct choice *c)
         (void)target_of(l, hub);
 }
 
+/* The sender of a request that the hub's link forbids learns only that nobody responds. */
+static void report_denied(const struct choice *c)
+{
+    if (c->outcome->taken || c->m->reply.bytes == 0 || c->m->deliver.bytes != 0) return;
+    const struct leaf_path *hub = jetstream_hub(c->account);
+    if (hub == NULL || hub->link == NULL || turns_back(c, hub) || trace_only(c->m->trace)) return;
+    if (!leaf_may_send(hub->link, c->route, (struct text){0}))
+        leaf_messages_drop(hub->link, c->route, "the link's permissions deny this request");
+}
+
 /* Applies default_js_domain, unless the link to that domain takes $JS.API as it is. */
 static struct text
 into_default_domain(const struct leaf_account *la, struct text subject, char *room)
@@ -227,6 +237,7 @@ size_t leaf_route_publish(struct router_leaf *hooks,
                              .engine = engine};
     size_t first = l->target_count;
     choose(&c);
+    if (l->target_count == first) report_denied(&c);
     lm.alone = l->target_count == first + 1 && is_alone(&c);
     bool to_hub = from != NULL && from->to_hub;
     size_t sent = send_targets(l, &lm, first, &to_hub);

@@ -98,3 +98,15 @@ def test_a_restore_brings_no_consumer_that_writes_a_denied_key(start, fronted):
     owner.api("STREAM.DELETE.T")
     assert b"may not publish" in restore((front if fronted else hub.nodes[0]).login("app"))
     eventually(lambda: owner.api("STREAM.NAMES")["streams"] == ["S"], WAIT_S, "the end of the unfinished stream")
+
+
+def test_the_front_logs_and_counts_the_requests_that_its_login_is_denied(start):
+    _, front = start("", '{ deny: "$JS.API.STREAM.DELETE.*" }')
+    client = front.login("app")
+    for subject in ["nobody.listens"] + ["$JS.API.STREAM.DELETE.S"] * 5:
+        with pytest.raises(natsraw.NoResponders):
+            client.request(subject)
+    assert messages(client) == 0
+    assert front.metric("nats_gannet_leaf_dropped_messages_total") == 5
+    eventually(lambda: '"$JS.API.STREAM.DELETE.S" (4 on this leaf link)' in front.log(), WAIT_S, "the log line")
+    assert front.log().count("permissions deny this request") == 3 and "(LEAF-DROPPED)" in front.log()
