@@ -1,6 +1,7 @@
 #include "cmd/conf/conf_policies.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/conf/conf_value.h"
@@ -39,6 +40,24 @@ struct rules {
 
 /* ---- settings ---- */
 
+/* Refuses days, and a bare number: taken as seconds, a `720` meant as hours would delete data. */
+static bool check_unit(struct conf *c, const struct conf_node *n)
+{
+    char *unit = NULL;
+    double number = strtod(n->text, &unit);
+    if (unit == n->text || number == 0) return true;
+    if (number > 0 && conf_text_among(unit, "d")) {
+        conf_value_error(c, n,
+                         "policies: %s must be a duration, and days are no unit; write %.10gh",
+                         n->key, number * 24);
+        return false;
+    }
+    if (*unit != '\0' && n->kind != CONF_INT) return true;
+    conf_value_error(c, n, "policies: %s must be a duration with a unit, such as 720h or 30s",
+                     n->key);
+    return false;
+}
+
 /* Returns the value as policy.c reads it, which knows no bare seconds and no units of size. A value
  * that can't be converted stays as it is, and policy.c says what is wrong with it. */
 static const char *value_text(struct conf *c, const struct conf_node *n, enum setting_kind kind)
@@ -50,6 +69,7 @@ static const char *value_text(struct conf *c, const struct conf_node *n, enum se
     if (n->kind == CONF_BOOL) return n->number != 0 ? "true" : "false";
     if (kind == SETTING_FLAG || (timed && duration_parse(text_of(n->text), &number)))
         return n->text;
+    if (timed && !check_unit(c, n)) return NULL;
     if (timed && conf_value_ns(c, n, &number))
         return arena_string(&c->arena, text_of(duration_format(number, duration)));
     if (kind == SETTING_BYTES ? conf_value_size(c, n, &number)

@@ -9,6 +9,7 @@
 #include "cmd/tool/tool_client.h"
 
 #define BAD_ADDRESS (-2)
+#define REFUSAL_BYTES_MAX 200
 
 static bool fail(const struct doctor_question *q, const char *what, const char *detail)
 {
@@ -47,9 +48,23 @@ static int get_status(const struct doctor_question *q, const char *address, stru
     return dial_http(&u, q->path, variable_value("NATS_DEBUG_TOKEN"), answer);
 }
 
-static bool answered(const struct doctor_question *q, const char *address, int status)
+/* Prints why a node has refused the question. Returns false unless the body is one plain line. */
+static bool print_refusal(const struct doctor_question *q, const char *address, struct text body)
+{
+    body = text_trim(body, "\r\n");
+    if (body.bytes == 0 || body.bytes > REFUSAL_BYTES_MAX) return false;
+    for (size_t i = 0; i < body.bytes; i++) {
+        if (body.at[i] < ' ' || body.at[i] > '~') return false;
+    }
+    (void)fprintf(stderr, "%s: %s: %.*s\n", q->login->name, address, (int)body.bytes, body.at);
+    return true;
+}
+
+static bool
+answered(const struct doctor_question *q, const char *address, int status, struct writer *answer)
 {
     if (status == 200) return true;
+    if (status == 400 && print_refusal(q, address, writer_all(answer))) return false;
     if (status == BAD_ADDRESS) return fail(q, "the URL is not http://HOST:PORT[/BASE]", "");
     if (status < 0) return fail(q, "cannot connect to ", address);
     if (status == 401) return fail(q, "set NATS_DEBUG_TOKEN to the token of ", address);
@@ -63,7 +78,7 @@ static bool ask_usual_ports(const struct doctor_question *q, struct writer *answ
     static const char *const addresses[] = {"127.0.0.1:8222", "127.0.0.1:9234"};
     for (size_t i = 0; i < ARRAY_COUNT(addresses); i++) {
         int status = get_status(q, addresses[i], answer);
-        if (status >= 0) return answered(q, addresses[i], status);
+        if (status >= 0) return answered(q, addresses[i], status, answer);
     }
     if (!tool_options_finish(q->login, true)) return false;
     if (q->login->url != NULL) return ask_system_account(q, answer);
@@ -80,7 +95,7 @@ static bool ask_http_list(const struct doctor_question *q, struct text list, str
         const char *address =
             url + (text_starts(text_of(url), TEXT("http://")) ? strlen("http://") : 0);
         answer->bytes = 0;
-        done = answered(q, address, get_status(q, address, answer));
+        done = answered(q, address, get_status(q, address, answer), answer);
         free(url);
     }
     return done;
@@ -93,7 +108,7 @@ bool doctor_remote_ask(const struct doctor_question *q, struct writer *answer)
     struct text url = text_of(q->login->url);
     if (q->login->url == NULL && q->login->context == NULL) {
         if (debug_address == NULL) return ask_usual_ports(q, answer);
-        return answered(q, debug_address, get_status(q, debug_address, answer));
+        return answered(q, debug_address, get_status(q, debug_address, answer), answer);
     }
     if (text_starts(url, TEXT("http://"))) return ask_http_list(q, url, answer);
     if (text_starts(url, TEXT("https://"))) {

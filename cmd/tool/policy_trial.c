@@ -132,7 +132,7 @@ static void say_loss(const struct policy_trial *t,
 
 /* ---- changes ---- */
 
-static void choose(const struct policy_trial *t, const json_t *asset, struct policy_choice *out)
+static void choose(const struct policy_set *set, const json_t *asset, struct policy_choice *out)
 {
     struct text acks = policy_text_in(asset, "ack_policy");
     struct stream_config stream = {.name = policy_text_in(asset, "stream"),
@@ -143,7 +143,7 @@ static void choose(const struct policy_trial *t, const json_t *asset, struct pol
     if (json_is_true(json_object_get(asset, "durable"))) consumer.durable_name = consumer.name;
     if (text_equal(acks, TEXT("explicit"))) consumer.ack_policy = ACK_POLICY_EXPLICIT;
     if (text_equal(acks, TEXT("all"))) consumer.ack_policy = ACK_POLICY_ALL;
-    policy_choose(&t->set, policy_text_in(asset, "account"), &stream,
+    policy_choose(set, policy_text_in(asset, "account"), &stream,
                   consumer.name.bytes == 0 ? NULL : &consumer, out);
 }
 
@@ -160,7 +160,7 @@ static bool print_asset(const struct policy_trial *t, const json_t *asset, struc
 {
     struct policy_choice choice;
     bool changes = false;
-    choose(t, asset, &choice);
+    choose(&t->set, asset, &choice);
     for (size_t row = 0; row < setting_keys_count; row++) {
         const struct setting_key *k = &setting_keys[row];
         const struct policy_setting *rule = choice.keys[row].setting;
@@ -190,12 +190,29 @@ static bool print_asset(const struct policy_trial *t, const json_t *asset, struc
     return changes;
 }
 
+/* A rule that matches nothing may have a mistyped name. Those of a profile have none. */
+static void say_if_unmatched(struct policy_rule *rule, const json_t *assets)
+{
+    const struct policy_set alone = {.rules = rule, .count = 1};
+    if (text_starts(rule->origin, TEXT("profile "))) return;
+    for (size_t i = 0; i < json_array_size(assets); i++) {
+        struct policy_choice choice;
+        choose(&alone, json_array_get(assets, i), &choice);
+        if (choice.digest != 0) return;
+    }
+    policy_text_print(rule->origin);
+    printf(" matches no %s now.\n", rule->consumer.bytes == 0 ? "stream" : "consumer");
+}
+
 void policy_trial_print(const struct policy_trial *t, const json_t *assets)
 {
     size_t changed = 0;
     size_t consumers = 0;
     size_t buckets = 0;
     int64_t messages = 0;
+    for (size_t i = 0; i < t->set.count; i++) {
+        say_if_unmatched(&t->set.rules[i], assets);
+    }
     for (size_t i = 0; i < json_array_size(assets); i++) {
         struct loss loss = {0};
         changed += print_asset(t, json_array_get(assets, i), &loss);

@@ -207,7 +207,11 @@ def test_a_backup_has_the_clients_config_and_a_restore_obeys_the_policies(env):
     [
         ("{ stream: S, set { max_mgs: 1 } }", "max_mgs is unknown; the keys are max_age"),
         ("{ stream: S, set { storage: memory } }", "storage is unknown"),
-        ("{ stream: S, set { max_age: 30d } }", "a duration"),
+        ("{ stream: S, set { max_age: 30d } }", "days are no unit; write 720h"),
+        ("{ stream: S, set { max_age: 720 } }", "max_age must be a duration with a unit"),
+        ('{ stream: S, set { max_age: "720" } }', "with a unit"),
+        ("{ stream: S, set { max_age: 1k } }", "with a unit"),
+        ("{ consumer: c, set { ack_wait: 1.5 } }", "ack_wait must be a duration with a unit"),
         ("{ stream: S, set { max_age: -1h } }", "max_age must be a duration"),
         ("{ stream: S, set { max_msgs: -5 } }", "max_msgs must be a whole number"),
         ("{ stream: S, set { max_msgs: [1] } }", "max_msgs"),

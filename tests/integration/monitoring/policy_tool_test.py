@@ -54,6 +54,26 @@ def test_a_trial_says_what_would_be_deleted_and_deletes_nothing(env):
     assert messages(client, "main-queue") == 30
 
 
+def test_a_trial_names_the_rules_that_match_nothing(env):
+    node, _ = start(env, "")
+    rules = """profile: ocis, policies: [
+        { stream: main-queue, set { max_age: 0 } }
+        { stream: main-queu, set { max_age: 1h } }
+        { consumer: "sse-*", set { max_deliver: 3 } }
+        { name: typo, consumer: "see-*", set { max_deliver: 3 } }
+        { stream: "main-*", set { max_age: 2h } }
+    ]"""
+    shown = node.run("policy", node.url, "--try", env.file("next.conf", rules)).stdout
+    assert re.findall(r".* matches .*", shown) == ["rule 2 matches no stream now.", "typo matches no consumer now."]
+
+
+def test_a_node_without_jetstream_says_whom_to_ask(env):
+    env.only_gannet()
+    node = configured.start(env, "")
+    done = node.run("policy", node.url)
+    assert done.returncode != 0 and "this node has no JetStream; ask a member of the hub" in done.stderr
+
+
 def test_the_printed_profile_is_a_config_with_the_same_rules(env):
     node, _ = start(env, "profile: ocis")
     printed = node.run("policy", "--profile", "ocis").stdout
