@@ -141,6 +141,15 @@ static int take_checkpoint(struct stopped *s, struct backup_list *out)
     return rc;
 }
 
+static bool has_data(struct backup_folder *f, const char *dir)
+{
+    struct names names = {0};
+    int rc =
+        f->env->ops->dir_list(f->env, arena_print(&f->arena, "%s/data", dir), names_add, &names);
+    names_free(&names);
+    return rc == 0;
+}
+
 int backup_stopped_take(struct backup_folder *f,
                         const char *store_dir,
                         uint64_t before,
@@ -152,6 +161,9 @@ int backup_stopped_take(struct backup_folder *f,
     s.copied_bytes = copied_bytes;
     struct backup_list flushed = {.name = store_dir};
     uint64_t bytes = 0;
+    if (!has_data(f, s.dir) && has_data(f, store_dir))
+        return backup_fail(E_INVAL, "%s is no store; give the folder that holds `jetstream`",
+                           store_dir);
     s.has_keys =
         file_size(f->env, arena_print(&f->arena, "%s/" KEYRING_NAME, s.dir), &bytes) != E_NOTFOUND;
     if (!s.has_keys && (f->key_file != NULL || store_key_in_environment()))

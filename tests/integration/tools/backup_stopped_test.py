@@ -49,6 +49,8 @@ def test_no_backup_ends_before_what_the_state_holds(env):
     back_up = ("backup", "--dir", os.path.join(env.folder, "backups"))
     assert "must be above" in backups.tool(env, *back_up, "--store", node.store, "--before", "2", status=1)
     assert "cannot read" in backups.tool(env, *back_up, "--store", env.folder, status=1)
+    inner = os.path.join(node.store, "jetstream")
+    assert "give the folder that holds `jetstream`" in backups.tool(env, *back_up, "--store", inner, status=1)
     assert "--store" in backups.tool(env, *back_up, "--before", "2", "--server", backups.url(node), status=1)
 
 
