@@ -39,7 +39,7 @@ const struct condition_row findings_conditions[CONDITIONS] = {
         "Report the crash as a bug. Then delete the consumer or stream, or upgrade and run `gannet resume --stream NAME --account NAME`."},
     [CONDITION_SAFE_MODE] = {"safe_mode", WARNING, "5m", "A node runs in safe mode",
         "A node was started with `--safe`. While it leads, the cluster has no deliveries, copies, schedules or expiry.",
-        "Back up or delete what you need to, then start the node without `--safe`."},
+        "Back up or delete what you need to, then start the node without `--safe`, `safe_mode` in its config and `GANNET_SAFE_MODE`."},
     [CONDITION_NODE_DOWN] = {"node_down", WARNING, "5m", "A node is down",
         "A member of the cluster, or a node that the config names or expects, is stopped or unreachable. The cluster tolerates fewer failures.",
         "Start the node or repair its network. Remove a node that is gone for good with `nats server cluster peer-remove`."},

@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: "A node runs in safe mode"
           description: "A node was started with `--safe`. While it leads, the cluster has no deliveries, copies, schedules or expiry. `gannet doctor` and the status page give the details."
-          action: "Back up or delete what you need to, then start the node without `--safe`."
+          action: "Back up or delete what you need to, then start the node without `--safe`, `safe_mode` in its config and `GANNET_SAFE_MODE`."
       - alert: GannetNodeDown
         expr: max by (job, namespace) (nats_gannet_condition{condition="node_down"}) > 0
         for: 5m
