@@ -53,6 +53,14 @@ static void set_limits(struct store *s, const struct store_options *o)
     block_cache_init(&s->blocks, s->kv, blocks < BLOCKS_BYTES_MIN ? BLOCKS_BYTES_MIN : blocks);
 }
 
+/* Apply may be waiting for the memory that the writer has just freed. */
+static void on_written(struct store *s)
+{
+    cleaner_continue(s);
+    if (s->fetches.ready != NULL && !store_busy(s) && !store_reading(s))
+        s->fetches.ready(s->fetches.ready_ctx);
+}
+
 /* The largest block number in KV_DATA; 0: none. */
 static int largest_block(struct store *s, uint64_t *out)
 {
@@ -130,7 +138,7 @@ int store_open(const struct store_options *o, struct store **out, struct store_a
     s->fetches.ready = o->ready;
     s->fetches.ready_ctx = o->ctx;
     s->writer = store_writer_new(s->kv);
-    s->written = cleaner_continue;
+    s->written = on_written;
     s->sync_log = o->sync_log;
     s->ctx = o->ctx;
     int rc = load(s);

@@ -98,24 +98,35 @@ static void job_done(struct env_job *job)
     s->written(s);
 }
 
-void store_writer_flush_queue(struct store *s)
+/* A job is at most about one kv write and one table file. So its memory is free, and apply can go
+ * on, long before a slow worker has written the whole queue. */
+static void submit_job(struct store *s)
 {
     struct tail *t = &s->tail;
-    if (list_empty(&t->queue)) return;
     struct writer_job *j = check_alloc(sizeof *j);
     j->job = (struct env_job){.run = job_run, .done = job_done};
     j->store = s;
     list_init(&j->blocks);
-    list_splice(&j->blocks, &t->queue);
-    LIST_FOREACH (struct tail_block, b, &j->blocks, node) {
+    LIST_DRAIN (struct tail_block, b, &t->queue, node) {
+        list_push_back(&j->blocks, &b->node);
         b->state = TAIL_WRITING;
         b->skipped = b->unneeded;
+        j->bytes += b->size;
+        if (b->cut || j->bytes >= BATCH_BYTES) break;
     }
-    j->bytes = t->queue_bytes;
-    t->queue_bytes = 0;
+    CHECK(j->bytes <= t->queue_bytes);
+    t->queue_bytes -= j->bytes;
     s->writing_bytes += j->bytes;
     list_push_back(&s->writing, &j->node);
     env_submit(s->env, s->worker, &j->job);
+}
+
+void store_writer_flush_queue(struct store *s)
+{
+    while (!list_empty(&s->tail.queue)) {
+        submit_job(s);
+    }
+    CHECK_EQ(s->tail.queue_bytes, 0);
 }
 
 void store_writer_kick(struct store *s)
