@@ -307,6 +307,10 @@ def test_a_node_that_stood_still_gives_out_nothing_that_others_acked_meanwhile(e
         for i in range(20):
             members[others[0]].js_pub("s.1", f"{paused}.{i}")
         eventually(all_acked, 20, "all messages at the others")
+        for i in others:  # A redelivery that crossed its ack does not belong to the next round.
+            members[i].request("$JS.API.STREAM.INFO.S", timeout=20)
+            assert {m.data for m in subs[i].msgs} <= acked
+            subs[i].msgs.clear()
         nodes[paused].send_signal(signal.SIGCONT)
         members[paused].request("$JS.API.STREAM.INFO.S", timeout=20)  # it has caught up
         assert not subs[paused].msgs, (nodes[paused].name, subs[paused].msgs)
