@@ -399,3 +399,23 @@ def redrive(world: World, stream: str) -> None:
     node.run("redrive", "DEAD", "--all", "--server", f"nats://A-free:p@127.0.0.1:{node.port}", timeout=120)
     ledger.redriven = collections.Counter(ledger.dead)
     ledger.verify()
+
+
+@feature(1, compared=False, at=Earlier("front", plain="hub"))
+def lose_instance(world: World, at: str) -> None:
+    """Of two writers of owned keys, one leaves. Its key is withdrawn, and the other's stays."""
+    config = {"name": "KV_owned", "subjects": ["$KV.owned.>"], "metadata": {"gannet.owned_keys": "true"}}
+    world.api("hub", "STREAM.CREATE.KV_owned", config)
+
+    def is_withdrawn(key: str) -> bool:
+        message = world.api("hub", "STREAM.MSG.GET.KV_owned", {"last_by_subj": f"$KV.owned.{key}"})["message"]
+        return not message.get("data")
+
+    with world.connect(at) as living:
+        living.js_pub("$KV.owned.living", b"address", timeout=world.patience)
+        with world.connect(at) as leaving:
+            leaving.js_pub("$KV.owned.leaving", b"address", timeout=world.patience)
+        world.until("the key of a client that has left stays", lambda: not is_withdrawn("leaving"))
+        if is_withdrawn("living"):
+            raise Violation("the key of a living client is withdrawn")
+    world.api("hub", "STREAM.DELETE.KV_owned")
