@@ -20,7 +20,7 @@ struct engine_options {
     uint64_t max_payload, max_pending;
     bool safe;                    /* Safe mode; see broker/js/common/suspend.h. */
     struct crash_history crashes; /* Of this node's earlier processes. */
-    uint64_t front_silence_ns; /* After so long, a silent front counts as lost (broker/loss/). */
+    uint64_t front_silence_ns;    /* After so long, a silent front counts as lost (broker/loss/). */
     bool lenient;   /* members of a config that nobody knows are ignored, not refused */
     bool long_acks; /* ack and flow-control subjects name the domain and the account */
     /* The configured max_memory_store and max_file_store, which a reload changes; NULL for none. */

@@ -37,8 +37,11 @@ static void ask_add_peers(struct router_ask *ask, const struct trie_peer *peers,
 }
 
 /* Adds this node's subscribers. `passers` of them only pass messages on. */
-static void
-ask_add_own(struct router *r, struct router_ask *ask, struct sub **subs, size_t count, size_t passers)
+static void ask_add_own(struct router *r,
+                        struct router_ask *ask,
+                        struct sub **subs,
+                        size_t count,
+                        size_t passers)
 {
     if (!ask->needs_room) {
         router_ask_add(ask, r->o.self, count - passers);

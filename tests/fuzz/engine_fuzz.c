@@ -63,7 +63,8 @@ static void no_progressed(struct front_epoch *epoch, uint64_t number, struct fro
 
 static struct front_epoch *open_epoch(uint64_t number)
 {
-    static const struct front_epoch_ops ops = {.completed = no_completed, .progressed = no_progressed};
+    static const struct front_epoch_ops ops = {.completed = no_completed,
+                                               .progressed = no_progressed};
     struct front_epoch *epoch = front_request_epoch_new(&ops, NULL);
     const struct command_session c = {.id = epoch->session = 1,
                                       .epoch = epoch->number = number,

@@ -32,7 +32,7 @@ int64_t pull_room(const struct pull_request *p); /* bytes that it may still get;
 bool pull_waits_for_room(struct pull_request *p);
 /* Counts a delivery for the request that unreadable.c holds (1) or has released (-1). */
 void pull_count_held(struct engine *e, uint64_t id, int change);
-bool pull_over(const struct pull_request *p);    /* it expired, and its client knows */
+bool pull_over(const struct pull_request *p); /* it expired, and its client knows */
 /* Takes the request back from who decides, and ends it with this status. */
 void pull_withdraw(struct pull_request *p, enum pull_end end);
 void pull_sent(struct pull_request *p, int64_t bytes);

@@ -1,5 +1,5 @@
-/* old_ttl.h - how apply reads Nats-TTL below LEVEL_TTL_GRAMMAR. It does not understand all values that
- * a stream accepts from a publisher, such as "+3s", and must stay as it was released. */
+/* old_ttl.h - how apply reads Nats-TTL below LEVEL_TTL_GRAMMAR. It does not understand all values
+ * that a stream accepts from a publisher, such as "+3s", and must stay as it was released. */
 #pragma once
 
 #include <stdint.h>

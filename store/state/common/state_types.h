@@ -9,6 +9,7 @@
 #include "store/state/common/age_clock.h"
 #include "store/state/common/expiry.h"
 #include "store/state/common/policies.h"
+#include "store/state/common/suspension.h"
 #include "store/state/consumer/audience.h"
 #include "store/state/paged/dedup.h"
 #include "store/state/paged/ttl.h"
@@ -16,7 +17,6 @@
 #include "store/state/state.h"
 #include "store/state/stream/bulk.h"
 #include "store/state/stream/sources.h"
-#include "store/state/common/suspension.h"
 
 struct account {
     uint32_t id;
