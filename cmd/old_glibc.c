@@ -1,7 +1,7 @@
-/* old_glibc.c - replaces the two functions that would tie the release binary to glibc 2.36.
+/* old_glibc.c - replaces the functions that would tie the release binary to glibc 2.36.
  *
- * Debian 12's static libstdc++ and libgcc call them, and glibc 2.34 (RHEL 9) has neither. The
- * linker's --wrap sends the calls here (deploy/cmake/libraries.cmake). */
+ * Debian 12's static libstdc++, libgcc and libevent call them, and glibc 2.34 (RHEL 9) has none.
+ * The linker's --wrap sends the calls here (deploy/cmake/libraries.cmake). */
 #include <dlfcn.h>
 #include <errno.h>
 #include <link.h>
@@ -11,6 +11,7 @@
 #include <sys/random.h>
 
 uint32_t old_glibc_random(void) __asm__("__wrap_arc4random");
+void old_glibc_random_bytes(void *out, size_t bytes) __asm__("__wrap_arc4random_buf");
 int old_glibc_find_object(void *address,
                           struct dl_find_object *out) __asm__("__wrap__dl_find_object");
 
@@ -22,6 +23,13 @@ uint32_t old_glibc_random(void)
         if (errno != EINTR) abort();
     }
     return value;
+}
+
+void old_glibc_random_bytes(void *out, size_t bytes)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        ((uint8_t *)out)[i] = (uint8_t)old_glibc_random();
+    }
 }
 
 struct search {

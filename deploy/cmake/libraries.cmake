@@ -55,9 +55,9 @@ if(GANNET_STATIC)
   add_link_options(-static-libgcc LINKER:--gc-sections)
 endif()
 
-# For the program: takes two functions from cmd/old_glibc.c, so that it runs on glibc 2.34.
+# For the program: takes three functions from cmd/old_glibc.c, so that it runs on glibc 2.34.
 if(GANNET_STATIC AND CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
-  set(GANNET_OLD_GLIBC LINKER:--wrap=arc4random,--wrap=_dl_find_object,--undefined=__wrap_arc4random)
+  set(GANNET_OLD_GLIBC LINKER:--wrap=arc4random,--wrap=arc4random_buf,--wrap=_dl_find_object,--undefined=__wrap_arc4random)
 endif()
 
 # Nodes of both architectures can be in one cluster, so `char` and floating point must behave as on amd64.
