@@ -25,7 +25,9 @@ def volume(folder):
 
 
 def interpolated(text):
-    return yaml.safe_load(re.sub(r"\$\{(GANNET_\w+_PASSWORD)[^}]*\}", lambda match: match[1].lower(), text))
+    """Does what Compose does with a .env that holds only the passwords."""
+    text = re.sub(r"\$\{(GANNET_\w+_PASSWORD)[^}]*\}", lambda match: match[1].lower(), text)
+    return yaml.safe_load(re.sub(r"\$\{\w+:-\}", '""', text))
 
 
 def healthy(container, check):
