@@ -6,6 +6,7 @@
 
 #include "cluster/cluster_impl.h"
 #include "cluster/gossip.h"
+#include "cluster/known_nodes.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/peer.h"
 #include "cluster/route_gate.h"
@@ -243,7 +244,10 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
     if (!l->dialed && (older || v.refuse == REASON_EPOCH)) greeter_answer(l, h);
     greeter_refuse(l, v.refuse);
     if (fenced && c->o.on_fenced != NULL) c->o.on_fenced(c->o.ctx);
-    if (v.left && c->o.on_left != NULL) c->o.on_left(c->o.ctx, from.id, from.members, from.member_count);
+    if (!v.left || c->o.on_left == NULL) return;
+    /* Just after a start, the group does not know yet which members are remote. */
+    known_nodes_update(c->known_nodes, c->group);
+    c->o.on_left(c->o.ctx, from.id, from.members, from.member_count);
 }
 
 static void greeter_judge(struct link *l, const struct hello *h)
