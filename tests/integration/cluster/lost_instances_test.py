@@ -435,7 +435,7 @@ def test_the_page_and_doctor_name_a_service_without_instances(make_hub):
         return node.json("/statusz")["registries"][0]
 
     first, second = instance("one"), instance("two")
-    assert [each["machine"] for each in registry(hub.nodes[0])["services"]] == ["machine-a"] * 2
+    eventually(lambda: [each["machine"] for each in registry(hub.nodes[0])["services"]] == ["machine-a"] * 2, WAIT_S)
     first.close()
     for node in hub.nodes:
         (gone,) = eventually(lambda node=node: registry(node)["withdrawals"], WAIT_S)
