@@ -26,6 +26,7 @@ def fill(node: Node, count: int = MESSAGES, subject: str = "s.p") -> None:
             client.pub(subject, payload(i), reply=f"{inbox}.{i}")
             if i % 200 == 0:
                 sub.take(200, 20)
+        sub.take(count % 200, 20)  # A close with unread answers resets the connection, and loses what is unread.
 
 
 def check_contents(node: Node) -> None:
