@@ -65,7 +65,7 @@ struct imports {
     struct list all, accounts;
     struct map answers;
     unsigned depth;
-    bool stream_asked; /* who listens behind a stream's import */
+    bool stream_asked; /* True while imports_interest follows a stream import. */
     size_t head_bytes;
     char head[HEAD_BYTES_MAX + 2]; /* A * follows it, which makes it the subject of all answers. */
 };
