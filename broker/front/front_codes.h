@@ -11,6 +11,6 @@ LOGGER_CODE(FRONT_EXPIRED, "FRONT-EXPIRED",
     "The hub has forgotten this front's session, because the front was away for five minutes or the hub was restored from a backup. Requests that were in flight are dropped without an answer; they may have been carried out.",
     "Find out why the front could not reach the hub. It continues with a new session.");
 LOGGER_CODE(FRONT_MISSING, "FRONT-MISSING",
-    "A front that this node served has ended its link without a goodbye, or has lost it, and has reached no node since. Its clients have no hub.",
+    "A front that the cluster served has lost its link or its hub node without a goodbye, and has reached no node since. Its clients have no hub.",
     "Check that the front's machine and process run. If they do, read the front's log: its login or certificate may no longer be valid.");
 /* clang-format on */

@@ -265,22 +265,36 @@ static void session_applied(struct proposal *p, const void *result)
     }
 }
 
-static void session_propose(struct hub_link *h)
+/* Opens or renews the link's epoch. `p` may be NULL. */
+static void session_write(const struct hub_link *h, struct proposal *p)
 {
     struct engine *e = h->hub->engine;
-    const struct command_session c = {.id = h->epoch->session,
-                                      .epoch = h->epoch->number,
-                                      .known =
-                                          h->state == HUB_OPENING ? h->known : h->epoch->number,
-                                      .floor = h->epoch->floor,
-                                      .node = e->o.self,
-                                      .account = text_of(h->link->conn->account->name)};
+    char host[64];
+    struct command_session c = {.id = h->epoch->session,
+                                .epoch = h->epoch->number,
+                                .known = h->state == HUB_OPENING ? h->known : h->epoch->number,
+                                .floor = h->epoch->floor,
+                                .node = e->o.self,
+                                .account = text_of(h->link->conn->account->name)};
+    if (h->has_channels && !h->said_bye && state_level(e->o.state) >= LEVEL_FRONT_NAMES) {
+        (void)conn_address_host(h->link->conn->address, host, sizeof host);
+        c.front = text_of(h->link->name);
+        c.host = text_of(host);
+        c.place = front_missing_place(h->link->name, host);
+    }
+    size_t texts = c.account.bytes + c.front.bytes + c.host.bytes;
+    entry_put_session(propose_open(e->o.group, ENTRY_SESSION_BYTES + ENTRY_FRONT_BYTES + texts),
+                      &c);
+    propose_close(e->o.group, p);
+}
+
+static void session_propose(struct hub_link *h)
+{
     h->proposing = true;
     h->proposal.done = session_applied;
     h->renewed_beat = h->hub->beat;
-    h->renewed_floor = c.floor;
-    entry_put_session(propose_open(e->o.group, ENTRY_SESSION_BYTES + c.account.bytes), &c);
-    propose_close(e->o.group, &h->proposal);
+    h->renewed_floor = h->epoch->floor;
+    session_write(h, &h->proposal);
 }
 
 static void on_epoch_ended(void *ctx, uint64_t session, uint64_t epoch)
@@ -434,6 +448,15 @@ static bool take_credit(struct hub_link *h, struct text word, struct reader *r)
     return valid;
 }
 
+static bool take_bye(struct hub_link *h)
+{
+    if (h->said_bye) return true;
+    h->said_bye = true;
+    h->link->lame_duck = true; /* The end of the link is then no cause for a warning. */
+    if (h->epoch != NULL) session_write(h, NULL);
+    return true;
+}
+
 static bool on_received(struct leaf_link *link, struct text word, struct reader *r)
 {
     struct hub_link *h = link->extension;
@@ -453,9 +476,8 @@ static bool on_received(struct leaf_link *link, struct text word, struct reader 
     }
     if (text_equal(word, TEXT("OPEN"))) return take_open(h, r);
     if (text_equal(word, TEXT("MARKS"))) return take_marks(h, r);
-    h->said_bye |= text_equal(word, TEXT("BYE"));
-    link->lame_duck |= h->said_bye; /* The end of the link is then no cause for a warning. */
-    if (text_equal(word, TEXT("ALIVE")) || text_equal(word, TEXT("BYE"))) return true;
+    if (text_equal(word, TEXT("BYE"))) return take_bye(h);
+    if (text_equal(word, TEXT("ALIVE"))) return true;
     if (text_equal(word, TEXT("GOT")) || text_equal(word, TEXT("FULL")))
         return take_credit(h, word, r);
     return front_hub_requests_word(h, word, r);
@@ -481,7 +503,6 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
     front_backlog_init(&h->backlog, &h->channels);
     link->extension = h;
     link->hooks = &hooks;
-    front_missing_linked(&hub->missing, link);
 }
 
 void front_hub_remove(struct leaf_link *link)
@@ -494,8 +515,6 @@ void front_hub_remove(struct leaf_link *link)
         if (map_get_u64(&h->hub->by_session, h->epoch->session) == h)
             (void)map_take_u64(&h->hub->by_session, h->epoch->session);
         recall_leave(h->hub->engine, h->epoch);
-        if (h->has_channels && h->state == HUB_OPEN && !h->said_bye && c->reason != CLOSE_SHUTDOWN)
-            front_missing_add(&h->hub->missing, link, h->epoch->session, h->epoch->number);
         front_request_epoch_end(h->epoch);
     }
     front_backlog_free(&h->backlog);
@@ -532,7 +551,7 @@ struct front_hub *front_hub_new(const struct front_parts *parts)
     list_init(&hub->unturned);
     env_timer_init(e->o.env, &hub->timer, read_start);
     env_timer_init(e->o.env, &hub->unpark, front_hub_requests_unpark);
-    front_missing_init(&hub->missing, e->o.env, e->o.state);
+    front_missing_init(&hub->missing, e, &hub->by_session);
     answers_init(&hub->parked, e->o.router, 0);
     scheduler_task_init(e->o.env, &hub->admitting, front_channels_admit_step);
     scheduler_task_init(e->o.env, &hub->starting, start_step);

@@ -1,122 +1,150 @@
 /* front_missing.c - see front_missing.h. */
 #include "broker/front/front_missing.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/front/front_codes.h"
+#include "broker/js/common/runtime.h"
 #include "store/base/logger.h"
 #include "store/state/session.h"
 
-#define PATIENCE_NS (10 * NS_PER_S) /* A switch or a restart takes less. */
+/* One linearizable read a second. So neither an outage of the cluster nor the lag of this node is
+ * blamed on a front. A switch or a restart takes less. */
+#define PATIENCE_READS 10
 
 struct absent {
-    struct list_node node;
     uint64_t session, epoch;
-    const struct account *account;
-    enum close_reason reason;
-    struct mono since;
-    bool missing;
-    char host[64];
-    char name[256];
+    uint64_t reads;
 };
 
-static void forget(struct front_missing *m, struct absent *a)
+/* Returns NULL if the front has come back, has said goodbye or was replaced. */
+static const struct session *session_of(const struct front_missing *m, const struct absent *a)
 {
-    list_remove(&a->node);
-    m->count--;
-    free(a);
+    const struct session *s = map_get_u64(&session_all(m->engine->o.state)->by_id, a->session);
+    return s != NULL && s->epoch == a->epoch && s->front != NULL ? s : NULL;
+}
+
+static const struct session *next_missing(const struct front_missing *m, size_t *at)
+{
+    for (const struct absent *a; (a = map_next(&m->absent, at)) != NULL;) {
+        const struct session *s = session_of(m, a);
+        if (s != NULL && a->reads >= PATIENCE_READS) return s;
+    }
+    return NULL;
+}
+
+static const char *reason_of(const struct front_missing *m, const struct session *s)
+{
+    return s->node == m->engine->o.self ? "its link has ended" : "its hub node is down";
+}
+
+static void read_done(struct read_index *r)
+{
+    struct front_missing *m = CONTAINER_OF(r, struct front_missing, read);
+    struct absent *a;
+    m->reading = false;
+    for (size_t at = 0; (a = map_next(&m->absent, &at)) != NULL;) {
+        const struct session *s = session_of(m, a);
+        if (s == NULL || ++a->reads != PATIENCE_READS) continue;
+        LOG_CODE(WRN, LOG_FRONT_MISSING,
+                 "Front \"%.100s\" at %s has not returned to account %.*s: %s", s->front, s->host,
+                 (int)s->account->name.bytes, s->account->name.at, reason_of(m, s));
+    }
+}
+
+static void forget_all(struct map *absent)
+{
+    struct absent *a;
+    for (size_t at = 0; (a = map_next(absent, &at)) != NULL;)
+        free(a);
+    map_free(absent);
+}
+
+static bool is_up(const struct group_peer_status *peers, size_t count, node_id node)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (peers[i].id == node) return peers[i].up;
+    }
+    return false;
+}
+
+static void find_absent(struct front_missing *m)
+{
+    const struct engine *e = m->engine;
+    struct group_peer_status peers[2 * LIMIT_VOTERS];
+    size_t count = group_peers(e->o.group, peers, ARRAY_COUNT(peers));
+    struct map before = m->absent;
+    m->absent = (struct map){0};
+    LIST_FOREACH (const struct session, s, &session_all(e->o.state)->by_age, by_age) {
+        bool absent = s->node == e->o.self ? map_get_u64(m->linked, s->id) == NULL
+                                           : e->leads && !is_up(peers, count, s->node);
+        if (s->front == NULL || !absent) continue;
+        struct absent *a = map_take_u64(&before, s->id);
+        if (a == NULL) a = check_alloc(sizeof *a);
+        if (a->epoch != s->epoch) *a = (struct absent){.session = s->id, .epoch = s->epoch};
+        map_put_u64(&m->absent, s->id, a);
+    }
+    forget_all(&before);
 }
 
 static void look(struct env_timer *t)
 {
     struct front_missing *m = CONTAINER_OF(t, struct front_missing, timer);
-    LIST_FOREACH_SAFE (struct absent, a, &m->fronts, node) {
-        const struct session *session = map_get_u64(&session_all(m->state)->by_id, a->session);
-        if (session == NULL || session->epoch != a->epoch) {
-            forget(m, a);
-        } else if (!a->missing && env_mono(m->env).ns - a->since.ns >= PATIENCE_NS) {
-            a->missing = true;
-            LOG_CODE(
-                WRN, LOG_FRONT_MISSING,
-                "Front \"%.100s\" at %s has not returned to account %s since its link ended: %s",
-                a->name, a->host, a->account->name, close_reason_text(a->reason));
-        }
-    }
-    if (m->count != 0) env_timer_start(t, NS_PER_S);
+    env_timer_start(t, NS_PER_S);
+    if (m->engine->started) find_absent(m);
+    if (m->absent.count == 0 || m->reading) return;
+    m->reading = true;
+    m->read = (struct read_index){.done = read_done};
+    read_index_start(m->engine->o.group, &m->read);
 }
 
-void front_missing_add(struct front_missing *m,
-                       const struct leaf_link *link,
-                       uint64_t session,
-                       uint64_t epoch)
+/* A name may end with "@" and the machine, for pods, whose addresses change. The default names of
+ * one machine's fronts differ only after the last dash. */
+uint64_t front_missing_place(const char *name, const char *host)
 {
-    if (m->count == LIMIT_SESSIONS)
-        forget(m, CONTAINER_OF(list_first(&m->fronts), struct absent, node));
-    struct absent *a = check_alloc(sizeof *a);
-    *a = (struct absent){.session = session,
-                         .epoch = epoch,
-                         .account = link->conn->account,
-                         .reason = link->conn->reason,
-                         .since = env_mono(m->env)};
-    (void)conn_address_host(link->conn->address, a->host, sizeof a->host);
-    (void)snprintf(a->name, sizeof a->name, "%s", link->name);
-    list_push_back(&m->fronts, &a->node);
-    if (m->count++ == 0) env_timer_start(&m->timer, NS_PER_S);
-}
-
-/* The default names of one machine's fronts differ only after the last dash. */
-static bool same_stem(const char *a, const char *b)
-{
-    const char *dash = strrchr(a, '-');
-    return dash != NULL && strncmp(a, b, (size_t)(dash - a) + 1) == 0;
-}
-
-void front_missing_linked(struct front_missing *m, const struct leaf_link *link)
-{
-    char host[64];
-    (void)conn_address_host(link->conn->address, host, sizeof host);
-    LIST_FOREACH_SAFE (struct absent, a, &m->fronts, node) {
-        bool neighbour = strcmp(a->host, host) == 0 && same_stem(a->name, link->name);
-        if (a->account == link->conn->account && (neighbour || strcmp(a->name, link->name) == 0))
-            forget(m, a);
-    }
+    const char *machine = strrchr(name, '@');
+    const char *dash = strrchr(name, '-');
+    if (machine != NULL) return map_hash(0, text_of(machine));
+    struct text stem =
+        dash == NULL ? text_of(name) : (struct text){name, (size_t)(dash - name) + 1};
+    return map_hash(map_hash(0, text_of(host)), stem);
 }
 
 uint64_t front_missing_count(const struct front_missing *m)
 {
     uint64_t count = 0;
-    LIST_FOREACH (const struct absent, a, &m->fronts, node)
-        count += a->missing;
+    for (size_t at = 0; next_missing(m, &at) != NULL;)
+        count++;
     return count;
 }
 
 void front_missing_describe(const struct front_missing *m, const char *account, struct json_out *j)
 {
+    const struct session *s;
     if (front_missing_count(m) == 0) return;
     json_out_array(j, "missing_fronts");
-    LIST_FOREACH (const struct absent, a, &m->fronts, node) {
-        if (!a->missing || (account[0] != '\0' && strcmp(account, a->account->name) != 0)) continue;
+    for (size_t at = 0; (s = next_missing(m, &at)) != NULL;) {
+        if (account[0] != '\0' && !text_equal(text_of(account), s->account->name)) continue;
         json_out_object(j, NULL);
-        json_out_string(j, "name", a->name);
-        json_out_string(j, "account", a->account->name);
-        json_out_string(j, "address", a->host);
-        json_out_string(j, "reason", close_reason_text(a->reason));
+        json_out_string(j, "name", s->front);
+        json_out_text(j, "account", s->account->name);
+        json_out_string(j, "address", s->host);
+        json_out_string(j, "reason", reason_of(m, s));
         json_out_object_end(j);
     }
     json_out_array_end(j);
 }
 
-void front_missing_init(struct front_missing *m, struct env *env, struct state *state)
+void front_missing_init(struct front_missing *m, struct engine *e, const struct map *linked)
 {
-    *m = (struct front_missing){.env = env, .state = state};
-    list_init(&m->fronts);
-    env_timer_init(env, &m->timer, look);
+    *m = (struct front_missing){.engine = e, .linked = linked};
+    env_timer_init(e->o.env, &m->timer, look);
+    env_timer_start(&m->timer, NS_PER_S);
 }
 
 void front_missing_free(struct front_missing *m)
 {
+    if (m->reading) read_index_cancel(&m->read);
     env_timer_stop(&m->timer);
-    LIST_FOREACH_SAFE (struct absent, a, &m->fronts, node)
-        forget(m, a);
+    forget_all(&m->absent);
 }

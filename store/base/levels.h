@@ -96,6 +96,7 @@ enum {
     LEVEL_ARCHIVE_PIN = 6,      /* Nodes tell each other how far a following backup has come. */
     LEVEL_RESTORE_BESIDE = 6,   /* A restored stream may have no subjects. */
     LEVEL_SURVIVORS = 6,        /* Before a failover, surviving voters send their newer entries. */
+    LEVEL_FRONT_NAMES = 6,      /* A session names its front until that says goodbye (session.h). */
     LEVEL_LEAVING = 6,          /* A node announces its planned stop (raft/membership.h). */
 
     LEVEL_OLDEST_RELEASE = 3,

@@ -1,6 +1,7 @@
 /* session.c - see session.h.
  *
- *   row      'f' u64 id: text16 account, u64 epoch, u64 node, i64 active, text32 results
+ *   row      'f' u64 id: text16 account, u64 epoch, u64 node, i64 active, text32 results;
+ *            level 6, if it names a front: text16 front, text16 host, u64 place
  *   result   a text32 with kept_fields
  *
  * Results are kept in the order of the log, which is nearly that of their numbers, and are dropped
@@ -66,6 +67,15 @@ static struct session *session_new(struct state *s, uint64_t id, struct text nam
     return session;
 }
 
+static void name_front(struct session *session, struct text front, struct text host, uint64_t place)
+{
+    free(session->front);
+    free(session->host);
+    session->front = front.bytes == 0 ? NULL : text_dup(front);
+    session->host = front.bytes == 0 ? NULL : text_dup(host);
+    session->place = place;
+}
+
 static void session_free(struct state *s, struct session *session)
 {
     struct session_account *account = session->account;
@@ -77,6 +87,8 @@ static void session_free(struct state *s, struct session *session)
     list_remove(&session->by_age);
     list_remove(&session->dirty);
     writer_free(&session->results);
+    free(session->front);
+    free(session->host);
     free(session);
 }
 
@@ -185,6 +197,17 @@ static void renew(struct state *s, struct session *session, uint64_t floor)
     if (!list_linked(&session->dirty)) list_push_back(&s->sessions.dirty, &session->dirty);
 }
 
+/* A front that is still alive gets its name back with its next renewal. */
+static void replace_fronts(struct state *s, const struct command_session *c)
+{
+    LIST_FOREACH (struct session, old, &s->sessions.by_age, by_age) {
+        if (old->front == NULL || !text_equal(old->account->name, c->account)) continue;
+        if (old->place != c->place && !text_equal(text_of(old->front), c->front)) continue;
+        name_front(old, TEXT(""), TEXT(""), 0);
+        if (!list_linked(&old->dirty)) list_push_back(&s->sessions.dirty, &old->dirty);
+    }
+}
+
 static enum session_outcome open_epoch(struct state *s, const struct command_session *c)
 {
     struct session *session = map_get_u64(&s->sessions.by_id, c->id);
@@ -192,6 +215,7 @@ static enum session_outcome open_epoch(struct state *s, const struct command_ses
         const struct session_account *account = map_get(&s->sessions.accounts, c->account);
         if (c->known != 0) return SESSION_EXPIRED;
         if (account != NULL && account->session_count >= LIMIT_SESSIONS) return SESSION_TOO_MANY;
+        if (c->front.bytes != 0) replace_fronts(s, c);
         session = session_new(s, c->id, c->account);
     }
     /* A delayed first command may have created the session again after it expired. */
@@ -202,6 +226,7 @@ static enum session_outcome open_epoch(struct state *s, const struct command_ses
     CHECK(c->epoch >= session->epoch); /* A node that the front has left stays fenced. */
     session->epoch = c->epoch;
     session->node = c->node;
+    name_front(session, c->front, c->host, c->place);
     renew(s, session, c->floor);
     if (!current) WATCH(s, epoch_ended, c->id, c->epoch - 1);
     return SESSION_OPENED;
@@ -254,8 +279,15 @@ void session_save(struct state *s)
         writer_u64(&w, session->node);
         writer_i64(&w, session->active_ns);
         writer_text32(&w, session_results(session));
+        size_t unnamed = w.bytes;
+        if (session->front != NULL) {
+            writer_text16(&w, text_of(session->front));
+            writer_text16(&w, text_of(session->host));
+            writer_u64(&w, session->place);
+        }
         store_put(s->store, key_text(&key), writer_all(&w));
-        rows_charge(s, &session->charged, sizeof *session + session->results.bytes_max);
+        rows_charge(s, &session->charged,
+                    sizeof *session + session->results.bytes_max + w.bytes - unnamed);
     }
     writer_free(&w);
 }
@@ -269,6 +301,11 @@ int session_load(struct state *s, struct text key, struct reader *value)
     struct text results = reader_text32(value);
     writer_put(&session->results, results.at, results.bytes);
     session->account->result_bytes += results.bytes;
+    if (reader_left(value) != 0) {
+        struct text front = reader_text16(value);
+        struct text host = reader_text16(value);
+        name_front(session, front, host, reader_u64(value));
+    }
     struct list_node *later = &s->sessions.by_age.head;
     while (later->prev != &s->sessions.by_age.head &&
            CONTAINER_OF(later->prev, struct session, by_age)->active_ns > session->active_ns)

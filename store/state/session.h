@@ -22,6 +22,10 @@ struct session {
     node_id node;      /* The node that serves this epoch; 0 if apply has ended the epoch. */
     int64_t active_ns; /* The time of its last command, on the age clock. */
     struct session_account *account;
+    /* As in struct command_session. NULL: the front has said goodbye, was replaced, or is of a
+     * release that says no goodbye. Nobody misses such a front. */
+    char *front, *host;
+    uint64_t place;
     struct writer results; /* Each is a text32; see session.c. */
     size_t dropped;        /* Bytes at the start of `results` that are confirmed. */
     uint64_t charged;      /* Its bytes in the memory budget. */

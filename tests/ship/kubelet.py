@@ -80,7 +80,7 @@ class Pod:
         for variable in self.main["env"]:
             source = variable.get("valueFrom", {})
             if "fieldRef" in source:
-                value = {"metadata.name": self.name}[source["fieldRef"]["fieldPath"]]
+                value = {"metadata.name": self.name, "spec.nodeName": "machine"}[source["fieldRef"]["fieldPath"]]
             elif "secretKeyRef" in source:
                 reference = source["secretKeyRef"]
                 value = files_of({"secret": reference}, self.owner.objects)[reference["key"]].decode()

@@ -82,7 +82,8 @@ static const struct format {
     [COMMAND_SUSPEND]         = {WIRE_LIST(F(VARINT, suspend.stream), F(VARINT, suspend.consumer), F(U8, suspend.kind), F(VARINT, suspend.resumes))},
     [COMMAND_LEVEL]           = {WIRE_LIST(F(VARINT, level.level))},
     [COMMAND_SESSION]         = {WIRE_LIST(F(U64, session.id), F(VARINT, session.epoch), F(VARINT, session.known), F(VARINT, session.floor),
-                                           F(U64, session.node), F(TEXT16, session.account))},
+                                           F(U64, session.node), F(TEXT16, session.account)),
+                                 WIRE_LIST(F(TEXT16, session.front), F(TEXT16, session.host), F(U64, session.place)), LEVEL_FRONT_NAMES},
     [COMMAND_REPLY]           = {WIRE_LIST(F(TEXT16, reply.account), F(TEXT16, reply.to), F(TEXT16, reply.about), F(VARINT, reply.answered))},
     [COMMAND_SURVEY]          = {WIRE_LIST(F(U32, survey.stream), F(U32, survey.count))},
 };
@@ -474,7 +475,7 @@ static bool get_rest(struct reader *r, struct command *c, bool more)
     case COMMAND_RESTORE:
         return c->restore.step <= RESTORE_ABORT && c->restore.flags <= RESTORE_FLAGS;
     case COMMAND_SESSION:
-        return c->session.id != 0;
+        return c->session.id != 0 && (!more || c->session.front.bytes != 0);
     default:
         return true;
     }

@@ -7,6 +7,7 @@
 #include "store/state/command/entry.h"
 
 #define ENTRY_SESSION_BYTES 64 /* Of either, without the account's name and the other command. */
+#define ENTRY_FRONT_BYTES 12   /* What level 6 adds to a session, without the two texts. */
 
 /* Starts an epoch of a session on a node. With the current epoch it only renews the session. */
 struct command_session {
@@ -15,6 +16,10 @@ struct command_session {
     uint64_t floor; /* The front needs no result of a request up to this number any more. */
     node_id node;
     struct text account;
+    /* Level 6, if `front` is not empty: the front's name and address. A command without them
+     * removes them from the session, which is how a goodbye is stored. */
+    struct text front, host;
+    uint64_t place; /* A new session replaces those with the same `front` or `place`. */
 };
 
 /* Names the requests of a front that a command carries out. */

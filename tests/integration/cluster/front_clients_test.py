@@ -493,16 +493,40 @@ def test_a_watcher_that_has_moved_gets_a_gap_when_its_old_front_ends(make_hub):
     assert natsraw.ack_info(watch.next(WAIT_S))["consumer_seq"] == 0
 
 
-def test_the_hub_misses_a_killed_front_but_not_a_stopped_one(make_hub):
+def missing(*nodes):
+    return sorted(front["name"] for node in nodes for front in node.json("/leafz").get("missing_fronts", []))
+
+
+def test_a_restarted_hub_misses_a_killed_front_but_no_stopped_or_replaced_one(make_hub):
     hub = make_hub()
-    node, stopped, killed = hub.nodes[0], served(hub.front("stopped")), served(hub.front("killed"))
-    stopped.stop()
+    node = hub.nodes[0]
+    served(hub.front("stopped")).stop()
+    for old, new in (("host-a", "host-b"), ("a@machine", "b@machine")):
+        served(hub.front(old)).kill()
+        served(hub.front(new))
+    killed = served(hub.front("killed"))
+    node.stop()
     killed.kill()
+    node.start()
     node.wait_log("FRONT-MISSING", 10 + WAIT_S)
     node.wait_for(lambda found: "front_missing" in found, "the missing front")
-    assert [front["name"] for front in node.json("/leafz")["missing_fronts"]] == ["killed"]
+    assert missing(node) == ["killed"]
     killed.start()
     node.wait_for(lambda found: "front_missing" not in found, "the front's return")
+
+
+def test_the_leader_misses_a_front_that_is_lost_together_with_its_hub_node(make_hub):
+    hub = make_hub(3)
+    served(hub.front("living"))
+    lost = hub.front("lost")
+    hub_node = hub.nodes.named(fronts.wait_served(lost))
+    lost.send_signal(signal.SIGSTOP)
+    hub_node.kill()
+    lost.kill()
+    others = hub.nodes.others(hub_node)
+    assert eventually(lambda: missing(*others), 10 + 2 * WAIT_S, "the missing front", every=0.2) == ["lost"]
+    lost.start()
+    eventually(lambda: missing(*others) == [], WAIT_S, "the front's return")
 
 
 # ---- releases ----

@@ -40,8 +40,10 @@ spec:
           {{- include "gannet.container" $ | nindent 10 }}
           command: [gannet, server]
           env:
-            - name: GANNET_SERVER_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            # The hub stops missing a front when another one with the same ending links.
+            - {name: GANNET_SERVER_NAME, value: "$(POD_NAME)@$(NODE_NAME)"}
             - {name: NATS_NATS_HOST, value: 0.0.0.0}
             - {name: NATS_DEBUG_ADDR, value: "0.0.0.0:9234"}
             - {name: NATS_LOG_LEVEL, value: warn}

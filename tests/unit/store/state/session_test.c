@@ -184,6 +184,42 @@ static void one_session_cannot_take_all_that_is_shared(void **state)
     assert_true(session_results(session_of(ID)).bytes > LIMIT_SESSION_BYTES);
 }
 
+static void open_named(uint64_t id, const char *account, const char *front, uint64_t place)
+{
+    struct command_session c = {.id = id, .epoch = 1, .account = text_of(account), .place = place};
+    c.front = text_of(front);
+    c.host = TEXT("host");
+    assert_int_equal(open_as(c), SESSION_OPENED);
+}
+
+static void a_session_names_its_front_until_a_goodbye_or_a_replacement(void **state)
+{
+    (void)state;
+    struct writer commands;
+    writer_init(&commands, 0);
+    entry_put_level(&commands, &(struct command_level){LEVEL_FRONT_NAMES});
+    state_world_apply(&w, &commands);
+    open_named(1, "A", "stopped", 1);
+    open_named(2, "A", "moved", 2);
+    open_named(3, "A", "replaced", 3);
+    open_named(4, "B", "moved", 3);
+    state_world_flush(&w);
+    state_world_crash(&w);
+    open_named(1, "A", "", 0);
+    open_named(5, "A", "moved", 5);
+    open_named(6, "A", "new", 3);
+    state_world_flush(&w);
+    state_world_crash(&w);
+    for (uint64_t id = 1; id <= 3; id++)
+        assert_null(session_of(id)->front);
+    assert_string_equal(session_of(4)->front, "moved");
+    assert_string_equal(session_of(6)->front, "new");
+    assert_string_equal(session_of(6)->host, "host");
+    open_named(3, "A", "replaced", 3); /* It was alive. */
+    assert_string_equal(session_of(3)->front, "replaced");
+    assert_string_equal(session_of(6)->front, "new");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_upgraded, close_world)
 int main(void)
 {
@@ -195,6 +231,7 @@ int main(void)
         TEST(an_account_has_a_limit_of_sessions),
         TEST(too_many_results_end_the_epoch),
         TEST(one_session_cannot_take_all_that_is_shared),
+        TEST(a_session_names_its_front_until_a_goodbye_or_a_replacement),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
