@@ -118,6 +118,26 @@ struct WaitingFile : FSWritableFile {
     }
 };
 
+/* RocksDB takes a short read for the end of a table, and its read-ahead can then abort the process.
+ * A table never shrinks by itself, so one that does is corrupt. */
+struct FixedSizeFile : FSRandomAccessFileOwnerWrapper {
+    std::string path;
+    uint64_t bytes;
+
+    FixedSizeFile(std::unique_ptr<FSRandomAccessFile> file, std::string name, uint64_t size)
+        : FSRandomAccessFileOwnerWrapper(std::move(file)), path(std::move(name)), bytes(size)
+    {
+    }
+
+    IOStatus Read(uint64_t at, size_t count, const IOOptions &o, Slice *out, char *scratch,
+                  IODebugContext *debug) const override
+    {
+        IOStatus status = target()->Read(at, count, o, out, scratch, debug);
+        if (!status.ok() || out->size() == count || at + out->size() >= bytes) return status;
+        return IOStatus::Corruption("the file has lost its end", path);
+    }
+};
+
 /* SMB and some FUSE file systems cannot sync a directory; their renames need no sync. */
 struct TolerantDirectory : FSDirectoryWrapper {
     using FSDirectoryWrapper::FSDirectoryWrapper;
@@ -161,6 +181,17 @@ struct WaitingFileSystem : FileSystemWrapper {
             *out = std::make_unique<WaitingFile>(fd, path);
             return IOStatus::OK();
         });
+    }
+
+    IOStatus NewRandomAccessFile(const std::string &path, const FileOptions &o,
+                                 std::unique_ptr<FSRandomAccessFile> *out,
+                                 IODebugContext *debug) override
+    {
+        uint64_t bytes = 0;
+        IOStatus status = target()->NewRandomAccessFile(path, o, out, debug);
+        if (status.ok()) status = target()->GetFileSize(path, o.io_options, &bytes, debug);
+        if (status.ok()) *out = std::make_unique<FixedSizeFile>(std::move(*out), path, bytes);
+        return status;
     }
 
     IOStatus NewDirectory(const std::string &path, const IOOptions &o,

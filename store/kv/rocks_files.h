@@ -1,5 +1,6 @@
 /* rocks_files.h - the file system below RocksDB. Its writes wait while the disk is full
- * (rocks_room.h), and it accepts network and FUSE file systems that lack some calls. */
+ * (rocks_room.h), its reads notice a truncated table, and it accepts network and FUSE file systems
+ * that lack some calls. */
 #pragma once
 
 #include <rocksdb/c.h>
