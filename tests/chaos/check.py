@@ -15,7 +15,6 @@ import time
 
 import load
 import natsraw
-import servers
 
 NOTICED_S = 3.0  # that disks are full
 MOST = 8  # findings of one kind that are printed
@@ -78,7 +77,7 @@ def dump_all(nodes, findings):
         out[stream] = {}
         for node in nodes:
             try:
-                out[stream][node.name] = servers.eventually(
+                out[stream][node.name] = nodes.eventually(
                     lambda n=node, s=stream: dump(n, s), 30, f"the contents of {stream} through {node.name}")
             except AssertionError as e:
                 findings.add("C8", str(e))
@@ -269,8 +268,8 @@ def check_counts(nodes, findings):
     for stream, name in (("THREE", "pull"), ("ONE", "push")):
         said = {}
         for node in nodes:
-            info = servers.eventually(lambda n=node, s=stream, c=name: nodes.ask(f"CONSUMER.INFO.{s}.{c}", node=n), 20,
-                                      f"{name}'s info through {node.name}")
+            info = nodes.eventually(lambda n=node, s=stream, c=name: nodes.ask(f"CONSUMER.INFO.{s}.{c}", node=n), 20,
+                                    f"{name}'s info through {node.name}")
             said[node.name] = (info["ack_floor"]["stream_seq"], info["delivered"]["stream_seq"],
                                info["delivered"]["consumer_seq"], info["num_pending"], info["num_ack_pending"])
         if len(set(said.values())) > 1:
@@ -285,7 +284,7 @@ def check_ids(nodes, pinned, findings):
     op = next((op for op in pinned[0].ops if op["res"] == "ok" and op["t0"] > since and load.has_id(op["key"])), None)
     if op is None:
         return
-    answer = servers.eventually(lambda: nodes.up()[0].client().js_pub(
+    answer = nodes.eventually(lambda: nodes.up()[0].client().js_pub(
         op["subject"], load.payload(op["key"]), load.REQUEST_S, {"Nats-Msg-Id": op["key"]}), 20, "an ack")
     if answer["seq"] != op["seq"]:
         findings.add("C3", f"{op['key']}, stored at {op['seq']}, is stored again at {answer['seq']}")
@@ -357,6 +356,7 @@ def drain(nodes, readers, timeout=60.0):
         r.careful = True
     end, left = time.monotonic() + timeout, None
     while time.monotonic() < end:
+        nodes.look_for_deaths()
         try:
             left = [(c, nodes.ask(f"CONSUMER.INFO.{s}.{c}")) for s, c in (("THREE", "pull"), ("ONE", "push"))]
             left = [(c, i["num_pending"], i["num_ack_pending"]) for c, i in left if i["num_pending"] or i["num_ack_pending"]]

@@ -18,6 +18,7 @@ import servers
 # fault: (bytes, how it is mounted). commit=600: the file system writes what it must, hardly anything by its own timer.
 IMAGES = {"power-loss": (2 << 30, "loop,commit=600"), "fill": (256 << 20, "loop")}
 IMAGES["power-all"] = IMAGES["power-deferred"] = IMAGES["power-loss"]
+DAMAGE_EXITS = (74, 75)  # A node with a damaged file may exit with these, but must not crash.
 ACCOUNTS = """
 accounts { SYS { users [ {user: sys, password: sys} ] }, A { users [ {user: a, password: a} ], jetstream: enabled } }
 system_account: SYS
@@ -209,13 +210,21 @@ class Nodes:
         """A process that ended though nobody killed it; each is told once. Who ended over a damaged file is started again,
         as an operating system does."""
         for node in self.up():
-            if node.process.poll() is not None and node.name in self.damaged:
+            if node.process.poll() in DAMAGE_EXITS and node.name in self.damaged:
+                print(f"  {node.name} has a damaged file and ended with {node.process.returncode}", flush=True)
                 self.revive([node])
             elif node.process.poll() is not None:
                 tail = "\n    ".join(node.log().splitlines()[-12:])
                 self.deaths.append(f"{node.name} ended by itself with {node.process.returncode}:\n    {tail}")
                 self.meant.add(node.name)
         return self.deaths
+
+    def eventually(self, condition, timeout, what):
+        """As servers.eventually. A node can meet a damaged file long after the fault, and must be started again then."""
+        def supervised():
+            self.look_for_deaths()
+            return condition()
+        return servers.eventually(supervised, timeout, what)
 
     def ask(self, subject, body=None, node=None, timeout=5.0):
         with (node or self.up()[0]).client(timeout=timeout) as client:

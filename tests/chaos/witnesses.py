@@ -74,7 +74,9 @@ class Clerk(Worker):
 
     def judge(self, _, findings):
         for node in self.nodes:
-            state = self.nodes.ask("STREAM.INFO.WORK", {"deleted_details": True}, node=node, timeout=20)["state"]
+            state = self.nodes.eventually(
+                lambda n=node: self.nodes.ask("STREAM.INFO.WORK", {"deleted_details": True}, node=n, timeout=20), 30,
+                f"the info of WORK through {node.name}")["state"]
             there = set(range(state["first_seq"], state["last_seq"] + 1)) - set(state.get("deleted") or ())
             for seq in self.stored - self.acked - there:
                 findings.add("C15", f"{seq} is gone on {node.name}, and nobody has acknowledged it")
@@ -113,7 +115,7 @@ class Admin(Worker):
     def judge(self, _, findings):
         for node in self.nodes:
             for name in self.known:
-                self.look(node, name)
+                self.nodes.eventually(lambda n=node, s=name: self.look(n, s) or True, 30, f"{name} through {node.name}")
         for line in self.wrong:
             findings.add("C16", line)
 
