@@ -246,10 +246,11 @@ def test_waiting_pulls_are_refused_before_they_take_too_much_memory(env):
     assert count // 2 < info(client, "S", "C")["num_waiting"] < count
     other.js_pub("s.a")
     assert len(other.fetch("S", "C", 1, timeout=30)) == 1
-    client.api("CONSUMER.DELETE.S.C", timeout=30)
-    consumer(client, "S", "C")
-    client.js_pub("s.a")
-    assert len(client.fetch("S", "C", 1, timeout=30)) == 1
+    second = backups.login(node)  # The deletion answers all pulls, which is more than `client` may have pending.
+    second.api("CONSUMER.DELETE.S.C", timeout=30)
+    consumer(second, "S", "C")
+    second.js_pub("s.a")
+    assert len(second.fetch("S", "C", 1, timeout=30)) == 1
 
 
 def test_a_payload_that_many_subscribers_share_counts_once(env):
