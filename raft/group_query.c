@@ -89,6 +89,14 @@ static size_t standbys_there(const struct group *g)
     return there;
 }
 
+/* Until the change is committed, the other nodes may not know of the vote. */
+static bool promotion_pending(const struct group *g, node_id id)
+{
+    const struct members_member *applied = members_find(&g->pump.conf, id);
+    return core_peek_leads(g->raft) && core_peek_change_pending(g->raft) && applied != NULL &&
+           applied->role != CORE_VOTER;
+}
+
 size_t group_members(const struct group *g, struct group_member *out, size_t max)
 {
     if (!group_running(g)) return 0;
@@ -101,7 +109,7 @@ size_t group_members(const struct group *g, struct group_member *out, size_t max
         out[k].voter = s.role == CORE_VOTER;
         out[k].away = away(g, s.id);
         out[k].remote = group_is_remote(g, s.id);
-        out[k].waits = !out[k].voter && !out[k].remote && grows;
+        out[k].waits = out[k].voter ? promotion_pending(g, s.id) : !out[k].remote && grows;
         snprintf(out[k].name, sizeof out[k].name, "%s", group_member_name(g, &s));
     }
     return count;

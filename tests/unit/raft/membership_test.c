@@ -439,6 +439,35 @@ static void who_comes_back_alone_waits_for_no_vote(void **state)
     assert_false(waits(w, back));
 }
 
+static size_t waiting_voters(struct raft_world *w)
+{
+    struct group_member m[16];
+    size_t count = group_members(w->n[raft_world_leader(w)].group, m, 16);
+    size_t found = 0;
+    for (size_t k = 0; k < count; k++)
+        found += m[k].voter && m[k].waits;
+    return found;
+}
+
+static bool three_voters_and_none_waits(struct raft_world *w)
+{
+    return voters(w) == 3 && waiting_voters(w) == 0;
+}
+
+/* An operator who sees three current voters may stop the leader. */
+static void a_new_voter_waits_until_its_vote_is_committed(void **state)
+{
+    struct raft_world *w = *state;
+    work(w, 1, 10);
+    w->delay_ns = 50 * NS_PER_MS;
+    raft_world_join(w, 2);
+    raft_world_join(w, 3);
+    wait_voters(w, 3);
+    assert_true(core_peek_change_pending(w->n[1].group->raft));
+    assert_int_equal(waiting_voters(w), 1);
+    raft_world_wait(w, three_voters_and_none_waits, "the commit of the promotion");
+}
+
 static bool changes(struct raft_world *w)
 {
     return voters(w) != 3;
@@ -558,6 +587,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(four_survive_one_after_the_other, three_of_four, end),
         cmocka_unit_test_setup_teardown(three_who_stay_of_five_have_the_votes, five, end),
         cmocka_unit_test_setup_teardown(who_comes_back_alone_waits_for_no_vote, five, end),
+        cmocka_unit_test_setup_teardown(a_new_voter_waits_until_its_vote_is_committed, one_of_three,
+                                        end),
         cmocka_unit_test_setup_teardown(a_second_loss_at_that_moment_stops_nothing_for_ever,
                                         three_of_four, end),
         cmocka_unit_test_setup_teardown(a_standby_that_died_unnoticed_gets_no_vote, three_of_four,
