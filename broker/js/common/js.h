@@ -105,6 +105,7 @@ struct js_stream {
     struct list fasts; /* struct fast: batches that are stored as they come */
     size_t fast_count;
     struct list rollups; /* Results that wait for a rollup (rollup_wait.h). */
+    uint64_t circled;    /* The messages that republish.c has stopped in a loop. */
     struct js_ahead ahead;
     struct wheel_entry schedule; /* as leader: the next of its message schedules */
     uint64_t firing_in;          /* The engine's epoch while those that are due are proposed. */

@@ -1,0 +1,10 @@
+/* republish_codes.h - log codes of republishing; see store/base/logger_codes.h. */
+#pragma once
+
+#include "store/base/logger_codes.h"
+
+/* clang-format off */
+LOGGER_CODE(REPUBLISH_LOOP, "REPUBLISH-LOOP",
+    "A stream has stored a message that it has already republished four times, and does not republish it again.",
+    "Change the `republish` settings that lead back to this stream. The message's `Nats-Stream` headers list the streams that it has passed.");
+/* clang-format on */
