@@ -173,6 +173,9 @@ void router_ask(struct router *r, struct account *a, struct text subject, struct
 /* One of this connection's plain subscriptions that match; NULL: it has none. However many others it has, they cost
  * nothing. */
 struct sub *router_sub_of(struct router *r, const struct conn *c, struct account *a, struct text subject);
+/* Returns the first plain subscription that matches and has this deliver function, or NULL. */
+struct sub *router_sub_with(struct router *r, bool (*deliver)(struct sub *s, const struct message *m),
+                            struct account *a, struct text subject);
 /* Called with each change of interest in an account that has `imports`; NULL: nobody asks. */
 void router_on_changed(struct router *r, void (*changed)(void *ctx, struct account *a, struct text subject), void *ctx);
 /* Interest in what matches this subject may have changed, as seen from this account. */

@@ -151,6 +151,21 @@ router_sub_of(struct router *r, const struct conn *c, struct account *a, struct 
     return found;
 }
 
+struct sub *router_sub_with(struct router *r,
+                            bool (*deliver)(struct sub *s, const struct message *m),
+                            struct account *a,
+                            struct text subject)
+{
+    struct sub *found = NULL;
+    if (a->router == NULL) return NULL;
+    struct matches *m = router_enter(r, a->router, subject);
+    for (size_t i = 0; i < m->sub_count && found == NULL; i++) {
+        if (m->subs[i] != NULL && m->subs[i]->deliver == deliver) found = m->subs[i];
+    }
+    router_leave(r, m);
+    return found;
+}
+
 /* ---- waiting for room ---- */
 
 #define NODES_MAX 16

@@ -44,6 +44,7 @@
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/hold.h"
+#include "broker/js/stream/new_subjects.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/remote_copy.h"
@@ -491,6 +492,7 @@ struct engine *engine_new(const struct engine_options *o)
     engine_read_init(e);
     deliver_ahead_init(e);
     hold_init(e);
+    new_subjects_init(e);
     peer_messages_init(e);
     copy_init(e);
     reply_note_init(e);

@@ -12,6 +12,7 @@
 #include "broker/js/consumer/push.h"
 #include "broker/js/engine_frames.h"
 #include "broker/js/stream/copy.h"
+#include "broker/js/stream/new_subjects.h"
 #include "store/base/array.h"
 
 static void take_ask(struct engine *e, node_id from, struct reader *r)
@@ -22,9 +23,11 @@ static void take_ask(struct engine *e, node_id from, struct reader *r)
     struct account *a = accounts_get(e->o.accounts, account);
     if (a == NULL || a->engine == NULL) {
         engine_frames_answer(e, from, id, (struct text){0});
-        return;
+    } else if (text_equal(subject, NEW_SUBJECTS)) {
+        new_subjects_take(a->engine, from, id, body);
+    } else {
+        api_of_peer(a->engine, (struct api_asker){from, id}, subject, body);
     }
-    api_of_peer(a->engine, (struct api_asker){from, id}, subject, body);
 }
 
 static void take_answer(struct engine *e, struct reader *r)

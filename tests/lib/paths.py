@@ -8,6 +8,7 @@ import contextlib
 import itertools
 from typing import Any, NamedTuple
 
+import injection
 import natsraw
 import runner
 from servers import WAIT_S, Cluster, Node, eventually, free_port
@@ -81,12 +82,15 @@ class HubClient(natsraw.Client):
 class Servers:
     """The servers of one path: `hub` has the streams, and `edge` is the server before it, if the path has one."""
 
-    def __init__(self, env: runner.Env, kind: str) -> None:
+    def __init__(self, env: runner.Env, kind: str, faults: bool = False) -> None:
+        """With `faults`, the hub has three nodes on every path, each with injection.MachineFaults."""
         self.env, self.kind, self.numbers = env, kind, itertools.count(1)
-        size = 3 if kind in (FOLLOWER, NO_JETSTREAM, FRONT) else 1
+        size = 3 if faults or kind in (FOLLOWER, NO_JETSTREAM, FRONT) else 1
         self.hub = Cluster(env.server(name=f"n{i + 1}", start=False) for i in range(size))
         self.edge = env.server(name="edge", start=False) if kind in (NO_JETSTREAM, FRONT, LEAF) else None
         self.leaf_ports = {node.name: free_port() for node in self.hub}
+        for node in self.hub if faults else ():
+            injection.MachineFaults(node)
         for node in env.started:
             node.configure(self.config(node, "", ""))
         env.started.start()

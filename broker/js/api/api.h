@@ -99,7 +99,7 @@ struct api_call {
 bool api_deliver(struct js_account *ja, const struct message *m);
 /* Returns true if the subject is a request with API_RIGHTS. */
 bool api_needs_rights(struct text subject);
-/* Opens the answer, which is written without a break until api_end. */
+/* Opens the answer, which api_end sends. */
 struct json_out *api_begin(struct api_call *c);
 /* Sends it and returns 0; c is gone. */
 int api_end(struct api_call *c);

@@ -9,6 +9,7 @@
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/stream/new_subjects.h"
 #include "store/base/json_in.h"
 #include "store/base/subject_match.h"
 #include "store/state/config/stream_rules.h"
@@ -21,12 +22,21 @@
 
 /* ---- create, update ---- */
 
+static void subjects_sent(struct engine_ask *ask, struct text answer)
+{
+    struct api_call *c = CONTAINER_OF(ask, struct api_call, ask);
+    (void)answer;
+    api_end(c);
+}
+
 static int stream_answer(struct api_call *c, const struct apply_result *r)
 {
     struct json_out *j = api_begin(c);
     js_info_stream_members(c->engine, r->stream, j, NULL);
     if (r->created) json_out_bool(j, "did_create", true);
-    return api_end(c);
+    c->ask.done = subjects_sent;
+    new_subjects_send(r->stream, &c->ask);
+    return 0;
 }
 
 /* Estimates the subjects that apply compares when it checks the config for overlaps. */

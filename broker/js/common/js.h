@@ -331,6 +331,7 @@ struct engine {
     struct suspend *suspend;
     struct unreadable_waits *cold;
     struct hold *hold;
+    struct new_subjects *new_subjects;
     struct peer_messages *peers;
     struct copies *copies;
     struct recall_notes *recalls; /* NULL until a cluster with fronts delivers. */

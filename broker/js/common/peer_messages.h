@@ -12,7 +12,8 @@
  *   stepdown  u64 node            to the leader: hand over, to this one (0: to anyone)
  *   remove    u64 node            to the leader: this member is to go
  *   ask       u64 id, text16 account, text16 subject, text32 body   have you this local consumer?
- *                                 for a pull request, the body begins with its text16 inbox
+ *                                 for a pull request, the body begins with its text16 inbox;
+ *                                 stream/new_subjects.h has one more question
  *   answer    u64 id, text32 answer   empty: no
  *   pin       u32 consumer, i64 since, text16 id   whom the leader has pinned; empty: nobody
  *   unpin     u32 consumer        to the leader

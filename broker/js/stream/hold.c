@@ -35,6 +35,7 @@ struct held {
     struct hold_queue *queue;
     struct js_read read;
     bool ready;
+    bool unheard; /* No subscriber has got it yet. */
     size_t bytes;
     struct js_stream *stream; /* The one receiver, with a reference; NULL: the router decides. */
     struct fast_origin fast;
@@ -118,7 +119,7 @@ static void held_route(struct engine *e, const struct held *h)
     bool taken = false;
     if (!e->started || m->account == NULL || front_request_ended(m->request)) return;
     e->hold->releasing = true;
-    if (h->stream == NULL && m->reply.bytes != 0) {
+    if (h->unheard) {
         taken = router_publish(e->o.router, m) != 0;
     } else if (h->stream != NULL && h->stream->stream != NULL) {
         taken = publish_receive(h->stream, m);
@@ -151,9 +152,10 @@ static void read_done(struct js_read *r)
     queue_release(h->queue);
 }
 
+/* The read also waits for the sender's earlier publishes, which may have to be routed again. */
 static void held_read(struct held *h, struct js_account *ja)
 {
-    h->read = (struct js_read){.done = read_done, .bytes = h->bytes};
+    h->read = (struct js_read){.done = read_done, .bytes = h->bytes, .after = h->queue->from};
     engine_read(ja, &h->read);
 }
 
@@ -172,6 +174,26 @@ bool hold_is_releasing(const struct engine *e)
 void hold_unheard(struct js_account *ja, const struct message *m)
 {
     struct hold_queue *q = queue_of(ja->engine, m->from);
+    struct held *h = held_new(q, m);
+    h->unheard = true;
+    list_push_back(&q->fresh, &h->node);
+    held_read(h, ja);
+}
+
+/* Pauses the sender of a long queue. Returns false if the message is refused instead. */
+static bool queue_admits(struct hold_queue *q, const struct message *m)
+{
+    if (q->bytes > PAUSE_BYTES && !q->paused) q->paused = sender_pause(m->from);
+    if (q->bytes <= QUEUE_BYTES_MAX || q->paused) return true;
+    engine_nobody_say(q->engine, m->account, m->reply, m->subject);
+    return false;
+}
+
+void hold_early(struct js_account *ja, const struct message *m)
+{
+    struct hold_queue *q = queue_of(ja->engine, m->from);
+    q->subject_changes = 0; /* The stream may be applied already. */
+    if (!queue_admits(q, m)) return;
     struct held *h = held_new(q, m);
     list_push_back(&q->fresh, &h->node);
     held_read(h, ja);
@@ -195,11 +217,7 @@ bool hold_behind(struct js_stream *js, const struct message *m)
     if (e->hold->queues.count == 0 || e->hold->releasing) return false;
     struct hold_queue *q = map_get_u64(&e->hold->queues, queue_key(m->from));
     if (q == NULL || q->subject_changes == e->subject_changes) return false;
-    if (q->bytes > PAUSE_BYTES && !q->paused) q->paused = sender_pause(m->from);
-    if (q->bytes > QUEUE_BYTES_MAX && !q->paused) {
-        engine_nobody_say(e, m->account, m->reply, m->subject);
-        return true;
-    }
+    if (!queue_admits(q, m)) return true;
     struct held *h = held_new(q, m);
     h->stream = engine_stream_ref(js);
     h->ready = true;
@@ -223,6 +241,7 @@ void hold_again(struct js_stream *js, struct held *place, const struct message *
     if (m != NULL) {
         CHECK(m->from == place->queue->from);
         h = held_new(place->queue, m);
+        h->unheard = true;
         list_insert_before(&place->node, &h->node);
         held_free(place);
     }

@@ -19,6 +19,7 @@
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/hold.h"
 #include "broker/js/stream/key_owner.h"
+#include "broker/js/stream/new_subjects.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
 #include "broker/js/stream/publish_survey.h"
@@ -433,6 +434,7 @@ bool publish_deliver(struct sub *s, const struct message *m)
 {
     struct js_stream *js = s->owner;
     publish_find_orphans(js->engine);
+    if (new_subjects_hold(js->engine, m)) return false;
     return hold_behind(js, m) || publish_receive(js, m);
 }
 
