@@ -6,6 +6,7 @@
 
 #include "broker/front/front_hub.h"
 #include "broker/front/front_session.h"
+#include "broker/leaf/leaf_progress.h"
 #include "store/base/json_in.h"
 
 struct front {
@@ -149,6 +150,12 @@ static void on_subscribed(void *ctx, const struct sub *sub, int change)
     if (s != NULL) front_clients_subscribed(&s->queue.clients, sub, change);
 }
 
+static bool on_reports(void *ctx, const struct account *account)
+{
+    const struct front_session *s = session_find(ctx, account);
+    return s != NULL && !s->plain;
+}
+
 /* ---- hooks of the listener ---- */
 
 static void on_sent(const struct listener_watcher *w, struct conn *c, const struct message *m)
@@ -179,6 +186,7 @@ struct front *front_new(const struct front_parts *parts)
                                              .moved = on_moved,
                                              .unsent = on_unsent,
                                              .subscribed = on_subscribed,
+                                             .reports = on_reports,
                                              .ctx = f};
     leaf_extend(parts->leaf, &extension);
     return f;
@@ -214,6 +222,13 @@ struct front_figures front_figures(const struct front *f)
         front_session_figures(session, &figures);
     if (f->hub != NULL) front_hub_figures(f->hub, &figures);
     return figures;
+}
+
+void front_report_progress(const struct front *f, struct progress_sink *sink)
+{
+    LIST_FOREACH (const struct front_session, s, &f->sessions, node)
+        front_session_report(s, leaf_progress_error(f->parts.leaf, s->account), sink);
+    if (f->hub != NULL) front_hub_report(f->hub, sink);
 }
 
 void front_describe(const struct front *f, const char *account, struct json_out *j)

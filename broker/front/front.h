@@ -10,6 +10,7 @@ struct engine;
 struct front;
 struct front_epoch;
 struct front_observer;
+struct progress_sink;
 
 struct front_parts {
     struct leaf *leaf;
@@ -28,9 +29,8 @@ struct front_figures {
     uint64_t waiting, waiting_bytes; /* Front: requests that are not complete. */
     uint64_t switches;               /* Front: moves to another link. */
     uint64_t resent;                 /* Front: requests that it sent again. */
-    uint64_t lost;    /* Front: requests that it gave up because its session had expired. */
-    uint64_t fronts;  /* Hub: fronts that this node serves. */
-    uint64_t missing; /* Hub: those that it served, and that are gone without a goodbye. */
+    uint64_t lost;   /* Front: requests that it gave up because its session had expired. */
+    uint64_t fronts; /* Hub: fronts that this node serves. */
     uint64_t sessions, result_bytes; /* Hub: sessions in the cluster, and their kept results. */
 };
 
@@ -72,6 +72,8 @@ void front_park(struct front *f, const struct message *answer);
 /* On a front: tells the hub that this node stops on purpose. */
 void front_goodbye(struct front *f);
 struct front_figures front_figures(const struct front *f);
+/* Reports the accounts that no hub node serves, or the fronts that a hub node misses. */
+void front_report_progress(const struct front *f, struct progress_sink *sink);
 /* Adds the members "front", "front_sessions" and "missing_fronts" to an open JSON object; each only
  * if it has rows. Unless `account` is "", it describes only that one. */
 void front_describe(const struct front *f, const char *account, struct json_out *j);

@@ -582,10 +582,14 @@ void front_hub_figures(const struct front_hub *hub, struct front_figures *out)
     const struct sessions *all = session_all(hub->engine->o.state);
     const struct session_account *a;
     out->fronts = hub->by_session.count;
-    out->missing = front_missing_count(&hub->missing);
     out->sessions = all->by_id.count;
     for (size_t at = 0; (a = map_next(&all->accounts, &at)) != NULL;)
         out->result_bytes += a->result_bytes;
+}
+
+void front_hub_report(const struct front_hub *hub, struct progress_sink *sink)
+{
+    front_missing_report(&hub->missing, sink);
 }
 
 void front_hub_describe(const struct front_hub *hub, const char *account, struct json_out *j)

@@ -13,4 +13,5 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
 void front_hub_activated(struct leaf_link *link);
 void front_hub_remove(struct leaf_link *link);
 void front_hub_figures(const struct front_hub *hub, struct front_figures *out);
+void front_hub_report(const struct front_hub *hub, struct progress_sink *sink);
 void front_hub_describe(const struct front_hub *hub, const char *account, struct json_out *j);

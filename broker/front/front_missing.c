@@ -1,6 +1,7 @@
 /* front_missing.c - see front_missing.h. */
 #include "broker/front/front_missing.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/front/front_codes.h"
@@ -10,7 +11,7 @@
 
 /* One linearizable read a second. So neither an outage of the cluster nor the lag of this node is
  * blamed on a front. A switch or a restart takes less. */
-#define PATIENCE_READS 10
+#define PATIENCE_READS (WORK_PATIENCE_NS / NS_PER_S)
 
 struct absent {
     uint64_t session, epoch;
@@ -110,18 +111,23 @@ uint64_t front_missing_place(const char *name, const char *host)
     return map_hash(map_hash(0, text_of(host)), stem);
 }
 
-uint64_t front_missing_count(const struct front_missing *m)
+void front_missing_report(const struct front_missing *m, struct progress_sink *sink)
 {
-    uint64_t count = 0;
-    for (size_t at = 0; next_missing(m, &at) != NULL;)
-        count++;
-    return count;
+    const struct absent *a;
+    for (size_t at = 0; (a = map_next(&m->absent, &at)) != NULL;) {
+        const struct session *s = session_of(m, a);
+        char name[200];
+        if (s == NULL) continue;
+        (void)snprintf(name, sizeof name, "Front \"%.100s\" at %.64s", s->front, s->host);
+        sink->take(sink, &(struct progress_report){PROGRESS_MISSING_FRONT, name,
+                                                   a->reads * NS_PER_S, reason_of(m, s)});
+    }
 }
 
 void front_missing_describe(const struct front_missing *m, const char *account, struct json_out *j)
 {
     const struct session *s;
-    if (front_missing_count(m) == 0) return;
+    if (next_missing(m, &(size_t){0}) == NULL) return;
     json_out_array(j, "missing_fronts");
     for (size_t at = 0; (s = next_missing(m, &at)) != NULL;) {
         if (account[0] != '\0' && !text_equal(text_of(account), s->account->name)) continue;

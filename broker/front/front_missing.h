@@ -6,6 +6,7 @@
  * misses the front, since a living one would have moved to another node. Thread: loop. */
 #pragma once
 
+#include "broker/core/work_progress.h"
 #include "raft/group.h"
 #include "store/base/json_out.h"
 #include "store/base/map.h"
@@ -25,6 +26,6 @@ void front_missing_init(struct front_missing *m, struct engine *e, const struct 
 void front_missing_free(struct front_missing *m);
 /* Returns a number that is the same for a front and for the one that replaces it on its machine. */
 uint64_t front_missing_place(const char *name, const char *host);
-uint64_t front_missing_count(const struct front_missing *m);
+void front_missing_report(const struct front_missing *m, struct progress_sink *sink);
 /* Adds the member "missing_fronts", if it has rows. Unless `account` is "", only that one's. */
 void front_missing_describe(const struct front_missing *m, const char *account, struct json_out *j);

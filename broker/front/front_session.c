@@ -5,6 +5,7 @@
  * all nodes alike, causes no switch, and a switch never leads to a node that cannot serve. */
 #include "broker/front/front_session.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "broker/account/subject.h"
@@ -182,17 +183,22 @@ static struct session_link *ask_others(struct front_session *s)
     return chosen;
 }
 
+static const char *why_unserved(const struct front_session *s)
+{
+    if (list_empty(&s->links)) return "none can be reached";
+    return s->obstacle != NULL ? s->obstacle : "none has a leader";
+}
+
 static void warn_if_unserved(struct front_session *s)
 {
     if (is_served(s) || s->plain) s->served = env_mono(s->env);
     if (since(s, s->served) < WARN_NS) return;
     if (s->warned.ns > s->served.ns && since(s, s->warned) < WARN_AGAIN_NS) return;
     s->warned = env_mono(s->env);
-    const char *why = list_empty(&s->links) ? "none can be reached" : s->obstacle;
     LOG_CODE(WRN, LOG_FRONT_WAITS,
              "No hub node has served account %s for %llu s: %s. %zu requests wait",
              s->account->name, (unsigned long long)(since(s, s->served) / NS_PER_S),
-             why != NULL ? why : "none has a leader", (size_t)s->queue.count);
+             why_unserved(s), (size_t)s->queue.count);
 }
 
 /* On a slow link the beats wait behind a large TURN, whose bytes show that the node is alive. */
@@ -487,6 +493,18 @@ void front_session_figures(const struct front_session *s, struct front_figures *
     out->switches += s->switches;
     out->resent += s->queue.resent;
     out->lost += s->lost;
+}
+
+void front_session_report(const struct front_session *s,
+                          const char *dial_error,
+                          struct progress_sink *sink)
+{
+    char name[160];
+    if (s->plain || is_served(s)) return;
+    (void)snprintf(name, sizeof name, "Account %.100s has %llu waiting requests", s->account->name,
+                   (unsigned long long)s->queue.count);
+    const char *error = list_empty(&s->links) ? dial_error : why_unserved(s);
+    sink->take(sink, &(struct progress_report){PROGRESS_FRONT, name, since(s, s->served), error});
 }
 
 void front_session_describe(const struct front_session *s, struct json_out *j)

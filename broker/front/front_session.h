@@ -53,4 +53,8 @@ void front_session_remove(struct leaf_link *link);
 bool front_session_unsent(struct front_session *s, const struct message *m, bool alone);
 void front_session_goodbye(const struct front_session *s);
 void front_session_figures(const struct front_session *s, struct front_figures *out);
+/* Reports the session if no hub node serves it. `dial_error` is the last error of its remote. */
+void front_session_report(const struct front_session *s,
+                          const char *dial_error,
+                          struct progress_sink *sink);
 void front_session_describe(const struct front_session *s, struct json_out *j);

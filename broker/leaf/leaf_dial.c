@@ -9,6 +9,7 @@
 
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
+#include "broker/leaf/leaf_progress.h"
 #include "broker/leaf/leaf_pulse.h"
 #include "cluster/net/sock_tls.h"
 #include "store/base/codec/url.h"
@@ -159,13 +160,14 @@ static void on_connected(void *ctx, int rc, bool refused, struct sock *s)
         dialer_greet(d, s);
         return;
     }
+    const char *why = refused ? "connection refused" : "no such host, or no answer";
+    leaf_progress_failed(d, why);
     /* Behind a load balancer, the addresses that the nodes advertise may never work. */
     bool needless = d->remote->all && d->remote->nodes != 0 && !lacks_a_node(d->remote);
     if ((d->failures & (d->failures + 1)) == 0 && !needless && !d->spare) {
         LOG_CODE(WRN, LOG_LEAF_LINK,
                  "Cannot connect as leafnode to %s:%d (attempt %llu): %s; trying again",
-                 d->address.host, d->address.port, (unsigned long long)d->failures + 1,
-                 refused ? "connection refused" : "no such host, or no answer");
+                 d->address.host, d->address.port, (unsigned long long)d->failures + 1, why);
     }
     d->failures++;
     d->remote->leaf->stats.failed++;

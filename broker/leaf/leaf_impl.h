@@ -95,6 +95,8 @@ struct leaf_remote {
     struct list dialers;
     bool all;       /* It has one dialer for each address, and spare ones. */
     uint64_t nodes; /* As the hub has said last: its nodes that take links. */
+    struct progress_clock progress;
+    char error[200]; /* The reason for the last failure of a dial or a link. */
 };
 
 /* Keeps one link of a remote open. */

@@ -7,6 +7,7 @@
 
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
+#include "broker/leaf/leaf_progress.h"
 #include "broker/leaf/leaf_pulse.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
@@ -30,6 +31,7 @@ static void explain(struct leaf_link *link, const char *why)
     uint64_t failures = link->dialer == NULL || link->was_up ? 0 : link->dialer->failures;
     if (link->explained) return;
     link->explained = true;
+    if (link->dialer != NULL) leaf_progress_failed(link->dialer, why);
     if ((failures & (failures + 1)) != 0) return;
     if (!link->dialled && !link->was_up) {
         conn_complain(link->conn, "Leafnode connection refused: %s", why);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/client/conn.h"
+#include "broker/core/work_progress.h"
 #include "broker/leaf/leaf.h"
 #include "store/base/json_out.h"
 #include "store/base/reader.h"
@@ -90,6 +91,7 @@ struct leaf_link {
         loop_grace;           /* Runs while this node's own $LDS subject has come back on it. */
     struct wheel_entry probe; /* Runs while it has to answer the PING that was sent at `probed`. */
     struct mono probed;
+    struct progress_clock progress;
     uint64_t dropped; /* Messages that were too large or not permitted. */
 };
 
@@ -128,6 +130,8 @@ struct leaf_extension {
     bool (*unsent)(void *ctx, const struct message *m, bool alone);
     /* Reports a client's subscription that came (1) or went (-1), before the links hear of it. */
     void (*subscribed)(void *ctx, const struct sub *s, int change);
+    /* Returns true if the extension reports the progress of the account's remote. */
+    bool (*reports)(void *ctx, const struct account *account);
     void *ctx;
 };
 

@@ -191,19 +191,6 @@ const struct leaf_stats *leaf_stats(const struct leaf *l)
     return &l->stats;
 }
 
-uint64_t leaf_remotes_down(const struct leaf *l)
-{
-    uint64_t down = 0;
-    LIST_FOREACH (struct leaf_remote, remote, &l->remotes, in_leaf) {
-        bool active = false;
-        LIST_FOREACH (struct leaf_dialer, d, &remote->dialers, in_remote) {
-            active |= d->link != NULL && d->link->state == LEAF_ACTIVE;
-        }
-        down += !active;
-    }
-    return down;
-}
-
 uint64_t leaf_account_links(const struct account *a)
 {
     return a->leaf == NULL ? 0 : CONTAINER_OF(a->leaf, struct leaf_account, hooks)->link_count;

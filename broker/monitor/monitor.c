@@ -18,7 +18,7 @@ void monitor_stop(struct monitor *m)
     reports_free(m->reports);
     vitals_free(m->vitals);
     withdrawn_close(&m->withdrawn);
-    standstill_close(&m->standstills);
+    stream_work_close(&m->stream_work);
     m->reports = NULL;
     m->vitals = NULL;
     scheduler_task_close(&m->answers);

@@ -9,7 +9,7 @@
 #include "broker/monitor/common/broker_parts.h"
 #include "broker/monitor/current.h"
 #include "broker/monitor/status/lag.h"
-#include "broker/monitor/status/standstill.h"
+#include "broker/monitor/status/stream_work.h"
 #include "broker/monitor/status/withdrawn.h"
 #include "store/base/json_out.h"
 
@@ -38,7 +38,7 @@ struct monitor {
     double cpu;
     struct current current;
     struct lag lag;
-    struct standstills standstills;
+    struct stream_work stream_work;
     struct withdrawn withdrawn;
     /* Set by monitor_start. */
     const struct monitor_row *rows; /* The table of endpoints, which /statusz lists. */

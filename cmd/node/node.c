@@ -376,6 +376,13 @@ static void open_watches(struct node *n)
     n->repair = repair_new(&o);
 }
 
+static void report_progress(void *ctx, struct progress_sink *sink)
+{
+    struct node *n = ctx;
+    node_backup_report(n->backup, sink);
+    node_rewrite_report(n->rewrite, sink);
+}
+
 static int open_broker(struct node *n)
 {
     struct broker_parts parts = {.group = n->group,
@@ -383,7 +390,9 @@ static int open_broker(struct node *n)
                                  .cluster = n->cluster,
                                  .self = n->self,
                                  .remote = node_site_is_remote(n),
-                                 .apply_stands_still = &n->apply_watch.stands_still};
+                                 .apply_stands_still = &n->apply_watch.stands_still,
+                                 .report_progress = report_progress,
+                                 .ctx = n};
     int rc = broker_open(&n->o.broker, &parts, &n->broker);
     if (rc != 0) return rc;
     n->listen = (struct node_listen){.broker = n->broker,
@@ -542,6 +551,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     node_backup_stop(n->backup);
     level_watch_stop(n);
     node_rewrite_free(n->rewrite);
+    n->rewrite = NULL;
     node_disk_stop(n);
     if (n->group != NULL && n->o.clustered) {
         membership_leave(n->group);

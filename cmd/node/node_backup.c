@@ -14,6 +14,7 @@
 
 #include "broker/auth/backup_right.h"
 #include "broker/core/sender.h"
+#include "broker/core/work_progress.h"
 #include "cluster/recovery/adopt.h"
 #include "cluster/recovery/file_digest.h"
 #include "cluster/recovery/manifest.h"
@@ -318,6 +319,16 @@ static bool on_request(struct sub *sub, const struct message *m)
     b->sender = sender_ref(m->from);
     b->used = env_mono(b->env);
     return true;
+}
+
+void node_backup_report(const struct node_backup *b, struct progress_sink *sink)
+{
+    if (b == NULL || b->step == STEP_STOPPED || b->client[0] == '\0') return;
+    const char *error = b->step == STEP_NONE         ? "the tool asks for nothing"
+                        : b->step == STEP_READ_INDEX ? "the node waits for a leader"
+                                                     : "the node waits for its disk";
+    sink->take(sink, &(struct progress_report){PROGRESS_CHECKPOINT, "The checkpoint in log/backup",
+                                               env_mono(b->env).ns - b->used.ns, error});
 }
 
 /* ---- start and stop ---- */

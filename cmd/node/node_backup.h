@@ -23,10 +23,13 @@
 
 struct node;
 struct node_backup;
+struct progress_sink;
 
 /* Starts the service, and deletes a checkpoint that a crash left behind. */
 struct node_backup *node_backup_new(struct node *n);
-/* The next three accept NULL. Reports that a flush for a checkpoint has completed. */
+/* The next four accept NULL. Reports the progress of the backup that has a checkpoint open. */
+void node_backup_report(const struct node_backup *b, struct progress_sink *sink);
+/* Reports that a flush for a checkpoint has completed. */
 void node_backup_flushed(struct node_backup *b);
 /* Ends the service. Call it before the broker closes. */
 void node_backup_stop(struct node_backup *b);

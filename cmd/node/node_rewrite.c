@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/core/work_progress.h"
 #include "cmd/node/node_impl.h"
 #include "raft/catchup/discard.h"
 #include "store/base/err.h"
@@ -39,7 +40,9 @@ struct node_rewrite {
     struct env_worker *worker;
     struct env_job job;
     bool busy;
-    int rc; /* The worker's while `busy`. */
+    int rc;                   /* The worker's while `busy`. */
+    int record_rc, finish_rc; /* The results of the last jobs of each kind. */
+    struct progress_clock store_progress, log_progress;
 };
 
 static void
@@ -87,6 +90,7 @@ static void record_done(struct env_job *job)
 {
     struct node_rewrite *r = CONTAINER_OF(job, struct node_rewrite, job);
     r->busy = false;
+    r->record_rc = r->rc;
     if (r->rc != 0) {
         LOG_CODE(WRN, LOG_FILE_FAILED, "Cannot write %s/erased: %s. Retrying; check the volume",
                  r->log_dir, err_text(r->rc));
@@ -148,6 +152,7 @@ static void finish_done(struct env_job *job)
     struct node_rewrite *r = CONTAINER_OF(job, struct node_rewrite, job);
     struct cipher_keys *keys = &r->node->life.keyring.keys;
     r->busy = false;
+    r->finish_rc = r->rc;
     if (r->rc != 0) return; /* The next step tries again. */
     keys->converting = keys->clear_left = false;
     LOG(INF, keys->current != 0
@@ -170,6 +175,49 @@ static void tick(struct env_timer *t)
     env_timer_start(t, step_ns(r));
     if (r->node->life.phase == PHASE_SERVING || r->node->life.phase == PHASE_REJOINING) step(r);
 }
+
+/* ---- progress ---- */
+
+/* Each of the two returns what its part waits for, or NULL if it does not wait. */
+static const char *store_obstacle(const struct node_rewrite *r)
+{
+    if (r->finish_rc == E_BUSY)
+        return "a damaged-* directory, a backup or a catch-up holds files with the earlier key";
+    if (r->finish_rc != 0) return err_text(r->finish_rc);
+    return rewrite_obstacle(r->node->store, converting(r));
+}
+
+static const char *log_obstacle(const struct node_rewrite *r)
+{
+    if (!r->discarding) return NULL;
+    if (r->record_rc != 0) return err_text(r->record_rc);
+    return "the node has no leader, or a follower or a backup still needs the old entries";
+}
+
+void node_rewrite_report(struct node_rewrite *r, struct progress_sink *sink)
+{
+    if (r == NULL) return;
+    const struct {
+        const char *name, *obstacle;
+        struct progress_clock *clock;
+        uint64_t position;
+    } parts[] = {
+        {"The store's files", store_obstacle(r), &r->store_progress,
+         r->finish_rc != 0 ? 0 : store_stats(r->node->store).blocks_cleaned},
+        {"The Raft log's files", log_obstacle(r), &r->log_progress,
+         group_log_first(r->node->group) + r->erased},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(parts); i++) {
+        const char *obstacle = parts[i].obstacle;
+        uint64_t ns = progress_clock_sample(parts[i].clock, obstacle != NULL, parts[i].position,
+                                            env_mono(r->env));
+        if (obstacle != NULL)
+            sink->take(sink,
+                       &(struct progress_report){PROGRESS_REWRITE, parts[i].name, ns, obstacle});
+    }
+}
+
+/* ---- start and stop ---- */
 
 struct node_rewrite *node_rewrite_new(struct node *n)
 {

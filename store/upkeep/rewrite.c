@@ -289,6 +289,14 @@ bool rewrite_needs_flush(const struct store *s)
     return false;
 }
 
+const char *rewrite_obstacle(const struct store *s, bool converting)
+{
+    const struct rewrite *r = s->rewrite;
+    if (r->busy || (!round_has_work(&r->running) && (!converting || r->converted))) return NULL;
+    if (!may_compact(s)) return "the disk lacks the free space for a compaction";
+    return "the cleaner cannot empty a file, for lack of free space or because it is corrupt";
+}
+
 /* ---- opening and closing ---- */
 
 static int decode_row(struct rewrite *r, struct text value)

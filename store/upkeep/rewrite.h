@@ -20,6 +20,8 @@ uint64_t rewrite_erasures(const struct store *s);
 bool rewrite_convert(struct store *s);
 /* Returns true if the work waits for a state flush. */
 bool rewrite_needs_flush(const struct store *s);
+/* Returns what the work waits for, in words; NULL if it has nothing to do, or its worker runs. */
+const char *rewrite_obstacle(const struct store *s, bool converting);
 
 /* ---- for the store itself ---- */
 

@@ -47,7 +47,7 @@ static void lower(uint64_t *ns, uint64_t to_ns)
     if (to_ns < *ns) *ns = to_ns;
 }
 
-static int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p)
+int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p)
 {
     if (p->delay_ns >= 0) return p->delay_ns;
     if (c->ack_policy == ACK_POLICY_NONE) return UNCONFIRMED_NS;

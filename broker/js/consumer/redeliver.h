@@ -16,3 +16,5 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
 /* Returns the ack deadline of some pending message if it is later than since_ns, else 0. Both are
  * times on this node's monotonic clock. Of a large set, the message may have been acked since. */
 uint64_t redeliver_awaited_since(const struct js_consumer *jc, uint64_t since_ns);
+/* Returns the time from a delivery until the message is due again. */
+int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p);

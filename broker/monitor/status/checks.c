@@ -7,23 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/js/api/js_info.h"
-#include "broker/js/consumer/push.h"
 #include "broker/monitor/status/incidents.h"
 #include "broker/monitor/status/standstill.h"
 #include "cluster/net/tls_conf.h"
 #include "store/base/array.h"
 #include "store/state/common/suspension.h"
-#include "store/state/stream/dead_letters.h"
 
 #define SECOND_NS ((int64_t)NS_PER_S)
 #define DAY_S ((int64_t)24 * 60 * 60)
 #define CLOCK_APART_NS (2 * SECOND_NS)
-#define ARCHIVE_LAG_S 60
 #define BACKUP_AGE_S (7 * DAY_S)
-#define BLOCKED_NS (3 * SECOND_NS)
-#define UNATTENDED_NS (10 * SECOND_NS)
-#define UNATTENDED_MESSAGES 10 /* So many don't wait just because they arrived a moment ago. */
 #define UNLIMITED_MESSAGES 10000
 #define UNLIMITED_BYTES MIB(100)
 
@@ -89,28 +82,12 @@ static void check_conversion(struct findings *f, const char *name, uint64_t encr
     }
 }
 
-static void check_links(struct findings *f, const char *name, const uint64_t *figures)
-{
-    if (figures[VITAL_FRONT_WAITS] != 0) {
-        findings_add(f, CONDITION_FRONT_WAITS, "%s waits for a node of its hub.", name);
-    }
-    if (figures[VITAL_REMOTES_DOWN] != 0) {
-        findings_add(f, CONDITION_LEAF_DOWN, "%s has no link to %" PRIu64 " of its remotes.", name,
-                     figures[VITAL_REMOTES_DOWN]);
-    }
-    if (figures[VITAL_FRONTS_MISSING] != 0) {
-        findings_add(f, CONDITION_FRONT_MISSING, "%s misses %" PRIu64 " of its fronts.", name,
-                     figures[VITAL_FRONTS_MISSING]);
-    }
-}
-
 void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns)
 {
     uint64_t total = figures[VITAL_DISK_BYTES];
     uint64_t left = figures[VITAL_DISK_FREE_BYTES];
     check_config(f, name, figures[VITAL_CONFIG]);
     incidents_report(f, name, figures[VITAL_INCIDENTS]);
-    check_links(f, name, figures);
     if (figures[VITAL_APPLY_STALLED] != 0) {
         findings_add(f, CONDITION_APPLY_STALLED, "Apply stands still on %s.", name);
     }
@@ -249,9 +226,11 @@ static void check_settings(struct findings *f, const struct roster *r)
 /* The operator may have ended the tool for good, so the warning does not last. */
 static void check_archive(struct findings *f, const struct group *g, int64_t now_ns)
 {
-    int64_t lag_s = g == NULL ? 0 : (now_ns - archive_pin_time(g)) / SECOND_NS;
-    if (lag_s > ARCHIVE_LAG_S && lag_s < DAY_S)
-        findings_add(f, CONDITION_BACKUP_LAGS, "It is %" PRId64 " s behind.", lag_s);
+    int64_t lag_ns = g == NULL ? -1 : now_ns - archive_pin_time(g);
+    if (lag_ns < 0 || lag_ns >= DAY_S * SECOND_NS) return;
+    standstill_check(f, &(struct progress_report){.kind = PROGRESS_ARCHIVE,
+                                                  .name = "The archive of gannet backup --follow",
+                                                  .still_ns = (uint64_t)lag_ns});
 }
 
 void checks_cluster(struct findings *f,
@@ -276,7 +255,10 @@ void checks_cluster(struct findings *f,
     for (size_t i = 0; i < r->count; i++) {
         const struct roster_node *n = &r->nodes[i];
         if (i < r->members) check_member(f, n);
-        if (n->figures != NULL) checks_node(f, n->name, n->figures, now_ns);
+        if (n->figures != NULL) {
+            checks_node(f, n->name, n->figures, now_ns);
+            standstill_check_node(f, n->name, n->figures, n->standstills);
+        }
         check_version(f, r->self, n);
     }
     /* A node that the config names or expects counts only if no member is down. */
@@ -284,7 +266,7 @@ void checks_cluster(struct findings *f,
         findings_add(f, CONDITION_NODE_DOWN, "%s", text);
 }
 
-/* ---- streams and consumers ---- */
+/* ---- streams ---- */
 
 /* A limit of 0 forbids such streams, so nobody relies on space there. */
 static bool near_limit(uint64_t used, int64_t limit)
@@ -339,70 +321,4 @@ bool checks_stream(struct findings *f, const struct stream *s, const struct stor
                  "%.*s (account %.*s) holds %" PRIu64 " messages, %s.", SHOWN(c->name),
                  SHOWN(s->account), counts->msgs, size_text(counts->bytes).at);
     return unlimited;
-}
-
-static int64_t later(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
-/* A busy consumer is at its limit all the time. Redeliveries are no progress. */
-static bool is_blocked(const struct consumer *c, const struct checks_moment *at)
-{
-    int64_t progress_ns = later(c->ack_floor.last_ns, c->created_ns);
-    if (c->pending.redelivered == 0) progress_ns = later(progress_ns, c->delivered.last_ns);
-    return at->now_ns - progress_ns > BLOCKED_NS;
-}
-
-/* A waiting pull request would be served at once, so silence means that there is none. That also
- * holds on a follower, which doesn't know the requests of other nodes' clients. */
-static bool is_unattended(const struct consumer *c, const struct checks_moment *at)
-{
-    int64_t active_ns = later(later(c->delivered.last_ns, c->ack_floor.last_ns), c->created_ns);
-    if (!at->running || c->engine == NULL || at->now_ns - active_ns <= UNATTENDED_NS) return false;
-    if (c->config.deliver_subject.bytes != 0) return !push_bound(c->engine);
-    if (c->config.replay_policy == REPLAY_ORIGINAL || js_info_waiting(c) != 0) return false;
-    return c->num_pending >= UNATTENDED_MESSAGES || at->now_ns - at->last_message_ns > SECOND_NS;
-}
-
-static bool check_dead_letters(struct findings *f, const struct consumer *c)
-{
-    const char *why = NULL;
-    if (c->given_up.count == 0 || !dead_letters_wanted(c)) return false;
-    if (dead_letters_target(c, &why) != NULL) {
-        if (c->counted.dead_refusal == JS_OK) return false;
-        why = "the stream of that subject refuses them";
-    }
-    findings_add(f, CONDITION_DEAD_LETTERS_WAITING,
-                 "%.*s of stream %.*s (account %.*s): %" PRIu64 " for %.*s, but %s.",
-                 SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
-                 c->given_up.count, SHOWN(c->config.dead_letter), why);
-    return true;
-}
-
-static enum checks_state
-check_backlog(struct findings *f, const struct consumer *c, const struct checks_moment *at)
-{
-    if (c->config.pause_until_ns > at->now_ns) return CHECKS_PAUSED;
-    if (consumer_backlog(c) == 0) return CHECKS_OK;
-    bool full =
-        c->config.max_ack_pending > 0 && c->pending.count >= (uint64_t)c->config.max_ack_pending;
-    if (c->num_pending == 0 && c->pending.count != 0 && !full) return CHECKS_BACKLOG;
-    if (!(full ? is_blocked(c, at) : is_unattended(c, at))) return CHECKS_BACKLOG;
-    findings_add(f, full ? CONDITION_CONSUMER_BLOCKED : CONDITION_CONSUMER_UNATTENDED,
-                 "%.*s of stream %.*s (account %.*s): %" PRIu64 " unacknowledged, %" PRIu64
-                 " waiting.",
-                 SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
-                 (uint64_t)c->pending.count, consumer_backlog(c));
-    return full ? CHECKS_BLOCKED : CHECKS_UNATTENDED;
-}
-
-enum checks_state
-checks_consumer(struct findings *f, const struct consumer *c, const struct checks_moment *at)
-{
-    enum checks_state state = check_backlog(f, c, at);
-    if (state != CHECKS_PAUSED && standstill_check_deliveries(f, c, at->now_ns) &&
-        state != CHECKS_BLOCKED)
-        state = CHECKS_FAILING;
-    return check_dead_letters(f, c) && state != CHECKS_BLOCKED ? CHECKS_DEAD_LETTERS : state;
 }

@@ -6,26 +6,8 @@
 #include "broker/monitor/common/broker_parts.h"
 #include "broker/monitor/status/findings.h"
 #include "broker/monitor/status/roster.h"
-#include "store/state/consumer/consumer.h"
 #include "store/state/state.h"
-
-/* From the least to the most urgent. */
-enum checks_state {
-    CHECKS_OK,
-    CHECKS_PAUSED,
-    CHECKS_BACKLOG,
-    CHECKS_UNATTENDED,
-    CHECKS_FAILING,
-    CHECKS_DEAD_LETTERS,
-    CHECKS_BLOCKED
-};
-
-/* What a consumer's check needs beside the consumer. */
-struct checks_moment {
-    int64_t now_ns;
-    int64_t last_message_ns; /* Time of the stream's newest message. */
-    bool running;            /* False for a stopped node, where no consumer has a subscriber. */
-};
+#include "store/state/stream/stream.h"
 
 /* Checks quorum, members, clocks and versions, and the vitals of each node. */
 void checks_cluster(struct findings *f,
@@ -48,5 +30,3 @@ void checks_storage(struct findings *f,
                     struct server_limits limits);
 /* Returns true if the stream grows without a limit. */
 bool checks_stream(struct findings *f, const struct stream *s, const struct store_counts *counts);
-enum checks_state
-checks_consumer(struct findings *f, const struct consumer *c, const struct checks_moment *at);

@@ -5,8 +5,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "store/base/limits.h"
-
 #define CRITICAL "critical"
 #define WARNING "warning"
 
@@ -47,8 +45,8 @@ const struct condition_row findings_conditions[CONDITIONS] = {
         "A front that the cluster served is gone without a goodbye: it was killed, cut off or locked out. Its clients have no hub. The report ends when the front returns, or after five minutes.",
         "Find the front on the status page of the node that reports it, or under `missing_fronts` in its `/leafz`. Check the front's machine, and read its log: its login or certificate may no longer be valid."},
     [CONDITION_LEAF_DOWN] = {"leaf_down", WARNING, "5m", "A leaf link is down",
-        "A node cannot open the link to one of its remotes. Unless another node has that link, no message crosses it.",
-        "Read the LEAF-LINK lines in that node's log. Check the remote's address, login and certificates."},
+        "A node cannot open the link to one of its remotes, or the other side of a link has not answered for ten seconds. Unless another node has that link, no message crosses it.",
+        "Correct the cause of its last error: check the other server, the network, and the remote's address, login and certificates."},
     [CONDITION_CONFIG_NOT_APPLIED] = {"config_not_applied", WARNING, "5m", "A node does not run its config",
         "A node has refused a reload or a changed certificate, or a changed key waits for a restart. The old settings are in force, old passwords too.",
         "Read the reason in the node's log. Correct the files, and the node applies them by itself. If a key needs a restart, restart the nodes one at a time."},
@@ -109,6 +107,9 @@ const struct condition_row findings_conditions[CONDITIONS] = {
     [CONDITION_KEY_CHANGING] = {"key_changing", WARNING, "1h", "A change of key is unfinished",
         "A node's key was changed or removed, and some of its data is still encrypted with an earlier data key.",
         "Wait until the node has rewritten its data. Delete its jetstream/damaged-* directories, which are not rewritten."},
+    [CONDITION_REWRITE_STALLED] = {"rewrite_stalled", WARNING, "15m", "A rewrite stands still",
+        "A node has made no progress for 20 seconds in removing erased messages from its disk, or in rewriting its data after a change of key.",
+        "Correct the cause of its last error. The rewrite continues by itself."},
     [CONDITION_QUARANTINED_DATA] = {"quarantined_data", WARNING, "5m", "Quarantined data",
         "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory.",
         "Find the cause in the node's log and check the disk. Delete the directory once the node is current."},
@@ -128,8 +129,11 @@ const struct condition_row findings_conditions[CONDITIONS] = {
         "In the last 15 minutes a message reached the consumer's max_deliver without an ack. The consumer has no dead-letter subject, so the application will not get it again.",
         "Check why the application does not acknowledge. Raise max_deliver to deliver those messages again, or set gannet.dead_letter."},
     [CONDITION_CONSUMER_UNATTENDED] = {"consumer_unattended", WARNING, "30m", "A consumer has no subscriber",
-        "Messages wait for the consumer, but no client subscribes to it or has pulled from it for ten seconds.",
+        "New or unacknowledged messages are due for the consumer, but no client subscribes to it or has pulled from it for ten seconds.",
         "Start the application, or delete the consumer if it is no longer used."},
+    [CONDITION_CONSUMER_STALLED] = {"consumer_stalled", WARNING, "10m", "A consumer stands still",
+        "Messages wait for the consumer and a client is connected to it, but for ten seconds it has had no first delivery and no ack.",
+        "Check that the application reads its messages and answers flow control, and that a pinned client still pulls."},
     [CONDITION_DEAD_LETTERS_WAITING] = {"dead_letters_waiting", WARNING, "5m", "Dead letters are waiting",
         "No stream takes a consumer's dead letters. They stay in their own stream, and move as soon as one does.",
         "Create a stream for the consumer's gannet.dead_letter subject, or raise the limits of that stream."},
@@ -139,6 +143,9 @@ const struct condition_row findings_conditions[CONDITIONS] = {
     [CONDITION_NO_RECENT_BACKUP] = {"no_recent_backup", WARNING, "1h", "No recent backup",
         "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake.",
         "Run `gannet backup` on a schedule."},
+    [CONDITION_BACKUP_STALLED] = {"backup_stalled", WARNING, "2m", "A backup stands still",
+        "`gannet backup` has a checkpoint open on a node, and has read nothing for 20 seconds. The node serves no other backup meanwhile, and drops this one after five minutes.",
+        "Check the tool's process and the disk of its folder, then the node's disk and the quorum."},
     [CONDITION_BACKUP_LAGS] = {"backup_lags", WARNING, "5m", "The following backup is behind",
         "`gannet backup --follow` has stopped or is over a minute behind, so the latest changes cannot be restored. The warning ends after a day.",
         "Check that it runs, its output, and the free space of its folder."},
@@ -154,7 +161,7 @@ void findings_add(struct findings *f, enum condition c, const char *format, ...)
 {
     uint64_t index = f->counts[c]++;
     if (index >= FINDINGS_DETAILS_MAX) return;
-    char detail[4 * LIMIT_NAME_BYTES + 512];
+    char detail[FINDINGS_DETAIL_BYTES];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(detail, sizeof detail, format, args);

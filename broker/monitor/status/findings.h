@@ -9,6 +9,8 @@
 #define FINDINGS_DETAILS_MAX                                                                       \
     5 /* Occurrences of one condition that are described; all are counted. */
 
+#define FINDINGS_DETAIL_BYTES 1536
+
 /* In the order in which findings are shown. */
 enum condition {
     CONDITION_NO_QUORUM,
@@ -43,6 +45,7 @@ enum condition {
     CONDITION_LEAF_PORT_EXPOSED,
     CONDITION_UNENCRYPTED_DATA,
     CONDITION_KEY_CHANGING,
+    CONDITION_REWRITE_STALLED,
     CONDITION_QUARANTINED_DATA,
     CONDITION_SERVICE_LOST,
     CONDITION_COPY_STALLED,
@@ -50,9 +53,11 @@ enum condition {
     CONDITION_CONSUMER_REPEATS,
     CONDITION_CONSUMER_GAVE_UP,
     CONDITION_CONSUMER_UNATTENDED,
+    CONDITION_CONSUMER_STALLED,
     CONDITION_DEAD_LETTERS_WAITING,
     CONDITION_STREAM_UNLIMITED,
     CONDITION_NO_RECENT_BACKUP,
+    CONDITION_BACKUP_STALLED,
     CONDITION_BACKUP_LAGS,
     CONDITIONS
 };

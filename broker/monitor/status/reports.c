@@ -6,6 +6,7 @@
  *   text16 server id, text16 version
  *   u8 count, then that many u64 figures (enum vital); a receiver ignores those it doesn't know
  *   u8 count, then for each follower: u64 node id, u64 entries behind, u8 current
+ *   from 0.4.0 on: for each of PROGRESS_NODE_KINDS, text16 description of its longest standstill
  *
  * The echo gives the round-trip time, and with it the offset between the wall clocks, as in NTP. */
 #include "broker/monitor/status/reports.h"
@@ -228,6 +229,9 @@ static void send_report(const struct reports *r, node_id to)
         writer_u64(&w, lags[i].entries);
         writer_u8(&w, lags[i].current);
     }
+    for (size_t kind = 0; kind < PROGRESS_NODE_KINDS; kind++) {
+        writer_text16(&w, text_of(vitals_standstills(m->vitals)->of[kind]));
+    }
     struct slice body = writer_take(&w);
     cluster_send(m->parts->cluster, to, CLUSTER_CONTROL, FRAME_REPORT, &body, 1);
 }
@@ -258,7 +262,7 @@ static void tick(struct env_timer *t)
     measure_remote_lags(r);
     vitals_sample(r->m->vitals);
     withdrawn_sample(&r->m->withdrawn, r->m->engine);
-    standstill_sample(&r->m->standstills, r->m->engine, env_mono(r->m->env));
+    stream_work_sample(&r->m->stream_work, r->m);
     add_to_sample(&r->second, vitals_figures(r->m->vitals));
     if (parts->group != NULL) r->commits[r->ticks % COMMITS_KEPT] = group_committed(parts->group);
     r->ticks++;
@@ -314,6 +318,10 @@ static bool read_report(struct slice body, struct env *env, struct report *out)
         out->lags[i].id = reader_u64(&in);
         out->lags[i].entries = reader_u64(&in);
         out->lags[i].current = reader_u8(&in) != 0;
+    }
+    for (size_t kind = 0; kind < PROGRESS_NODE_KINDS; kind++) {
+        out->standstills.of[kind][0] = '\0';
+        if (reader_left(&in) != 0) read_name(&in, out->standstills.of[kind], STANDSTILL_TEXT_BYTES);
     }
     return !in.bad;
 }

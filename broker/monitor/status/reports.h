@@ -22,6 +22,7 @@ struct report {
     char server_id[64];
     char version[32];
     uint64_t figures[VITALS];
+    struct standstill_texts standstills;
     struct report_lag lags[2 * LIMIT_VOTERS]; /* Only in the leader's report. */
     size_t lag_count;
     uint64_t peer_sent_ns;   /* The sender's monotonic clock, to be echoed. */

@@ -17,6 +17,7 @@ static void describe_peer(struct monitor *m, struct roster_node *n)
     if (report == NULL) return;
     n->version = report->version;
     n->figures = report->figures;
+    n->standstills = &report->standstills;
     n->clock_known = report->rtt_ns != 0;
     n->clock_offset_ns = report->clock_offset_ns;
 }
@@ -30,6 +31,7 @@ static struct roster_node *add(struct monitor *m, struct roster *r, node_id id, 
         n->self = n->up = n->clock_known = true;
         n->level = level_build.speaks;
         n->figures = vitals_figures(m->vitals);
+        n->standstills = vitals_standstills(m->vitals);
         if (m->o->gannet_version != NULL) n->version = m->o->gannet_version;
         r->self = n;
     } else if (m->parts->cluster != NULL) {

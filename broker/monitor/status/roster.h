@@ -29,6 +29,7 @@ struct roster_node {
     uint32_t level;          /* The highest feature level that it speaks; 0: unknown. */
     const char *version;     /* "": unknown. */
     const uint64_t *figures; /* Indexed by enum vital; NULL: it has sent no report. */
+    const struct standstill_texts *standstills; /* Set with `figures`. */
     bool clock_known;
     int64_t clock_offset_ns; /* Its wall clock minus this node's. */
 };

@@ -1,135 +1,90 @@
-/* standstill.c - see standstill.h. The texts in findings.c state these thresholds. */
+/* standstill.c - see standstill.h. The texts in findings.c state the patience of each kind. */
 #include "broker/monitor/status/standstill.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
+#include <stdio.h>
 
-#include "broker/js/api/js_info.h"
-#include "broker/js/stream/copy.h"
-#include "store/state/stream/dead_letters.h"
+#include "broker/monitor/status/vitals.h"
 
-#define SAMPLE_NS NS_PER_S
-#define DELIVERIES_MAX 10
-#define OLDEST_MESSAGES 32 /* Of each consumer, a survey looks at so many unacknowledged ones. */
-#define LOSS_NS (15 * 60 * (int64_t)NS_PER_S)
+/* The log spares a restarting member for ten seconds, and a backup reads in large pieces. */
+#define DISK_PATIENCE_NS (2 * WORK_PATIENCE_NS)
 
-/* Arguments for "%.*s". */
-#define SHOWN(text) (int)(text).bytes, (text).at
-
-struct waiting_work {
-    uint64_t key, position;
-    struct mono since;
+/* clang-format off */
+static const struct standstill_rule {
+    uint64_t patience_ns;
+    enum condition condition;
+    /* Only for a node's own work: the count of its standstills, and the words around it. */
+    enum vital count;
+    const char *before, *after;
+} standstill_rules[PROGRESS_KINDS] = {
+    [PROGRESS_FRONT] = {0, CONDITION_FRONT_WAITS, VITAL_FRONT_WAITS, "waits for a node of its hub for", "accounts"},
+    [PROGRESS_MISSING_FRONT] = {WORK_PATIENCE_NS, CONDITION_FRONT_MISSING, VITAL_FRONTS_MISSING, "misses", "fronts"},
+    [PROGRESS_DIAL] = {0, CONDITION_LEAF_DOWN, VITAL_REMOTES_DOWN, "has no link to", "remotes"},
+    [PROGRESS_LINK] = {WORK_PATIENCE_NS, CONDITION_LEAF_DOWN, VITAL_LINKS_SILENT, "receives nothing on", "links"},
+    [PROGRESS_REWRITE] = {DISK_PATIENCE_NS, CONDITION_REWRITE_STALLED, VITAL_REWRITES_STALLED, "cannot finish", "rewrites"},
+    [PROGRESS_CHECKPOINT] = {DISK_PATIENCE_NS, CONDITION_BACKUP_STALLED, VITAL_BACKUPS_STALLED, "cannot finish", "backups"},
+    [PROGRESS_ARCHIVE] = {60 * NS_PER_S, CONDITION_BACKUP_LAGS},
+    [PROGRESS_COPY] = {WORK_PATIENCE_NS, CONDITION_COPY_STALLED},
+    [PROGRESS_ACKS] = {3 * NS_PER_S, CONDITION_CONSUMER_BLOCKED},
+    [PROGRESS_SUBSCRIBER] = {WORK_PATIENCE_NS, CONDITION_CONSUMER_UNATTENDED},
+    [PROGRESS_DELIVERIES] = {WORK_PATIENCE_NS, CONDITION_CONSUMER_STALLED},
 };
+/* clang-format on */
 
-void standstill_close(struct standstills *p)
+bool standstill_is(enum progress_kind kind, uint64_t still_ns)
 {
-    struct waiting_work *w;
-    for (size_t at = 0; (w = map_next(&p->waiting, &at)) != NULL;)
-        free(w);
-    map_free(&p->waiting);
+    return still_ns >= standstill_rules[kind].patience_ns;
 }
 
-/* Moves a piece of work from the last sample into the new one. */
-static void
-note_waiting(struct standstills *last, struct standstills *next, uint64_t key, uint64_t position)
+static void describe(const struct progress_report *r, char *out, size_t bytes)
 {
-    struct waiting_work *w = map_take_u64(&last->waiting, key);
-    bool advanced = w == NULL || w->position != position;
-    if (w == NULL) w = check_alloc(sizeof *w);
-    if (advanced) *w = (struct waiting_work){key, position, next->sampled};
-    map_put_u64(&next->waiting, key, w);
+    bool failed = r->error != NULL && r->error[0] != '\0';
+    (void)snprintf(out, bytes, "%s. No progress for %" PRIu64 " s.%s%s%s", r->name,
+                   r->still_ns / NS_PER_S, failed ? " Last error: " : "", failed ? r->error : "",
+                   failed ? "." : "");
 }
 
-static uint64_t still_ns(const struct standstills *p, uint64_t key)
+void standstill_check(struct findings *f, const struct progress_report *report)
 {
-    const struct waiting_work *w = map_get_u64(&p->waiting, key);
-    return w == NULL ? 0 : p->sampled.ns - w->since.ns;
+    char text[FINDINGS_DETAIL_BYTES];
+    CHECK(report->kind >= PROGRESS_NODE_KINDS);
+    if (!standstill_is(report->kind, report->still_ns)) return;
+    describe(report, text, sizeof text);
+    findings_add(f, standstill_rules[report->kind].condition, "%s", text);
 }
 
-/* ---- mirrors and sources ---- */
+/* ---- a node's own work ---- */
 
-static uint64_t copy_key(const struct stream *s, size_t nth)
+static void count_report(struct progress_sink *sink, const struct progress_report *r)
 {
-    return (uint64_t)s->id << 32 | nth;
+    struct standstill_tally *t = CONTAINER_OF(sink, struct standstill_tally, sink);
+    CHECK(r->kind < PROGRESS_NODE_KINDS);
+    if (!standstill_is(r->kind, r->still_ns)) return;
+    t->figures[standstill_rules[r->kind].count]++;
+    if (r->still_ns < t->longest_ns[r->kind]) return;
+    t->longest_ns[r->kind] = r->still_ns;
+    describe(r, t->texts->of[r->kind], STANDSTILL_TEXT_BYTES);
 }
 
-void standstill_sample(struct standstills *p, struct engine *e, struct mono now)
+struct standstill_tally standstill_tally_start(uint64_t *figures, struct standstill_texts *texts)
 {
-    if (e == NULL || now.ns - p->sampled.ns < SAMPLE_NS) return;
-    struct standstills next = {.sampled = now};
-    LIST_FOREACH (struct js_stream, js, &e->streams, node) {
-        if (!copy_any(e)) break;
-        for (size_t i = 0; !js->stream->config.sealed && i < stream_source_count(js->stream); i++) {
-            struct stream_source_info info = copy_info(js, i);
-            if (info.lag != 0 || js_info_source_error(js, i).code != JS_OK)
-                note_waiting(p, &next, copy_key(js->stream, i), info.position);
-        }
+    for (size_t kind = 0; kind < PROGRESS_NODE_KINDS; kind++) {
+        figures[standstill_rules[kind].count] = 0;
+        texts->of[kind][0] = '\0';
     }
-    standstill_close(p);
-    *p = next;
+    return (struct standstill_tally){.sink = {count_report}, .figures = figures, .texts = texts};
 }
 
-void standstill_check_copies(const struct standstills *p,
-                             struct findings *f,
-                             const struct stream *s)
+void standstill_check_node(struct findings *f,
+                           const char *node,
+                           const uint64_t *figures,
+                           const struct standstill_texts *texts)
 {
-    for (size_t i = 0; p != NULL && s->engine != NULL && i < stream_source_count(s); i++) {
-        uint64_t ns = still_ns(p, copy_key(s, i));
-        if (ns < STANDSTILL_NS) continue;
-        struct js_info_error error = js_info_source_error(s->engine, i);
-        struct stream_source_info info = copy_info(s->engine, i);
-        char text[300] = "none";
-        if (error.code != JS_OK) (void)js_errors_text(error.code, error.detail, text, sizeof text);
-        findings_add(f, CONDITION_COPY_STALLED,
-                     "%.*s (account %.*s) has copied nothing of %.*s for %" PRIu64 " s; %" PRIu64
-                     " messages wait. Last error: %s.",
-                     SHOWN(s->config.name), SHOWN(s->account), SHOWN(info.config->name),
-                     ns / NS_PER_S, info.lag, text);
+    for (size_t kind = 0; kind < PROGRESS_NODE_KINDS; kind++) {
+        const struct standstill_rule *rule = &standstill_rules[kind];
+        const char *text = texts->of[kind]; /* An earlier version sends none. */
+        if (figures[rule->count] == 0) continue;
+        findings_add(f, rule->condition, "%s %s %" PRIu64 " of its %s.%s%s", node, rule->before,
+                     figures[rule->count], rule->after, text[0] == '\0' ? "" : " ", text);
     }
-}
-
-/* ---- consumers ---- */
-
-/* Reads no page: a page that is not in memory is fetched for the next survey. */
-static struct consumer_pending most_delivered(const struct consumer *c)
-{
-    struct consumer_pending most = {0}, p = {0};
-    for (size_t i = 0; i < OLDEST_MESSAGES; i++) {
-        stream_seq next = i == 0 ? pending_first(&c->pending, NULL) : p.sseq + 1;
-        if (!pending_fetch(&c->pending, next) || !pending_after(&c->pending, next - 1, &p)) break;
-        if (p.deliveries > most.deliveries) most = p;
-    }
-    return most;
-}
-
-static bool check_repeats(struct findings *f, const struct consumer *c)
-{
-    if (c->pending.redelivered == 0) return false;
-    struct consumer_pending most = most_delivered(c);
-    if (most.deliveries < DELIVERIES_MAX) return false;
-    findings_add(f, CONDITION_CONSUMER_REPEATS,
-                 "%.*s of stream %.*s (account %.*s): message %" PRIu64 " was delivered %" PRIu32
-                 " times; %" PRIu64 " messages have come again.",
-                 SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
-                 most.sseq, most.deliveries, c->pending.redelivered);
-    return true;
-}
-
-static bool check_loss(struct findings *f, const struct consumer *c, int64_t now_ns)
-{
-    if (c->given_up.count == 0 || dead_letters_wanted(c) ||
-        now_ns - c->counted.gave_up_ns > LOSS_NS)
-        return false;
-    findings_add(f, CONDITION_CONSUMER_GAVE_UP,
-                 "%.*s of stream %.*s (account %.*s): %" PRIu64 " messages, from sequence %" PRIu64
-                 " on.",
-                 SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account),
-                 c->given_up.count, pending_first(&c->given_up, NULL));
-    return true;
-}
-
-bool standstill_check_deliveries(struct findings *f, const struct consumer *c, int64_t now_ns)
-{
-    bool repeats = check_repeats(f, c);
-    return check_loss(f, c, now_ns) || repeats;
 }

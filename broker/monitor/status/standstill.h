@@ -1,33 +1,38 @@
-/* standstill.h - judges work by its progress, whatever the cause of a standstill is.
+/* standstill.h - the one rule for all kinds of work (broker/core/work_progress.h): work that has
+ * something to do, and has made no progress for the patience of its kind, is a condition. The
+ * finding gives the time since its last progress, and its last error.
  *
- * A piece of work reports whether it has something to do, a number that changes when it advances,
- * and its last error. It stands still if the number has not changed for STANDSTILL_NS although
- * it had something to do, or an error, all that time. Thread: loop. */
+ * A node judges its own work at each sample, and sends the result to its peers with its vitals.
+ * A survey judges the cluster's work. Thread: loop. */
 #pragma once
 
+#include "broker/core/work_progress.h"
 #include "broker/monitor/status/findings.h"
-#include "store/base/map.h"
-#include "store/base/units.h"
 
-#define STANDSTILL_NS (10 * NS_PER_S)
+#define STANDSTILL_TEXT_BYTES 400
 
-struct consumer;
-struct engine;
-struct stream;
-
-/* Starts zeroed. It remembers only the work that has something to do or an error. */
-struct standstills {
-    struct map waiting; /* Of struct waiting_work, by the work's key. */
-    struct mono sampled;
+/* For each kind of a node's own work, the description of the longest standstill; "" for none. */
+struct standstill_texts {
+    char of[PROGRESS_NODE_KINDS][STANDSTILL_TEXT_BYTES];
 };
 
-void standstill_close(struct standstills *p);
-/* Asks each mirror and source for its report, at most once a second. */
-void standstill_sample(struct standstills *p, struct engine *e, struct mono now);
-/* Adds a finding for each mirror or source of the stream that stands still. */
-void standstill_check_copies(const struct standstills *p,
-                             struct findings *f,
-                             const struct stream *s);
-/* Adds a finding, and returns true, if deliveries of the consumer's oldest messages repeat without
- * an ack, or if it has given up messages without a dead letter in the last minutes. */
-bool standstill_check_deliveries(struct findings *f, const struct consumer *c, int64_t now_ns);
+/* Returns true if work of this kind stands still after so long without progress. */
+bool standstill_is(enum progress_kind kind, uint64_t still_ns);
+/* Adds a finding if the cluster's work in the report stands still. */
+void standstill_check(struct findings *f, const struct progress_report *report);
+
+/* Judges the reports of this node's own work, as their sink. */
+struct standstill_tally {
+    struct progress_sink sink;
+    uint64_t *figures;
+    struct standstill_texts *texts;
+    uint64_t longest_ns[PROGRESS_NODE_KINDS];
+};
+
+/* Clears `texts`, and the counts of standstills among the vitals. The reports fill them again. */
+struct standstill_tally standstill_tally_start(uint64_t *figures, struct standstill_texts *texts);
+/* Adds the findings about a node's own work. */
+void standstill_check_node(struct findings *f,
+                           const char *node,
+                           const uint64_t *figures,
+                           const struct standstill_texts *texts);

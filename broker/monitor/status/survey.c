@@ -11,8 +11,7 @@ void survey_init(struct survey *s, struct monitor *m)
 {
     *s = (struct survey){.state = m->engine == NULL ? NULL : m->parts->state,
                          .accounts = m->o->accounts,
-                         .standstills = &m->standstills,
-                         .moment = {.now_ns = env_wall_ns(m->env), .running = true}};
+                         .moment = {.now_ns = env_wall_ns(m->env), .work = &m->stream_work}};
 }
 
 static void visit_consumer(struct survey *s, struct survey_item *item)
@@ -21,7 +20,7 @@ static void visit_consumer(struct survey *s, struct survey_item *item)
     s->totals.redelivered += c->counted.redelivered;
     s->totals.acked_again += c->counted.acked_again;
     s->totals.acks_late += c->counted.acks_late;
-    item->state = checks_consumer(&s->findings, c, &s->moment);
+    item->state = consumer_checks_run(&s->findings, c, &s->moment);
 }
 
 static void visit_stream(struct survey *s, struct survey_item *item)
@@ -29,7 +28,7 @@ static void visit_stream(struct survey *s, struct survey_item *item)
     const struct stream *stream = item->stream;
     item->counts = store_stream_totals(stream->store);
     item->unlimited = checks_stream(&s->findings, stream, &item->counts);
-    standstill_check_copies(s->standstills, &s->findings, stream);
+    stream_work_check_copies(s->moment.work, &s->findings, stream);
     s->moment.last_message_ns = item->counts.last_ns;
     s->totals.streams++;
     s->totals.consumers += peer_consumers_total(stream);

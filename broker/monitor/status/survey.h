@@ -5,6 +5,7 @@
 #include "broker/account/account.h"
 #include "broker/monitor/common/asset_walk.h"
 #include "broker/monitor/status/checks.h"
+#include "broker/monitor/status/consumer_checks.h"
 
 struct survey_totals {
     uint64_t streams, consumers, msgs, bytes;
@@ -22,13 +23,10 @@ struct survey_item {
     enum checks_state state;    /* Of the consumer. */
 };
 
-struct standstills;
-
 struct survey {
     struct state *state; /* NULL: JetStream is off. */
     struct accounts *accounts;
-    const struct standstills *standstills; /* NULL for a stopped node. */
-    struct account *account;               /* The current one; NULL before the first. */
+    struct account *account; /* The current one; NULL before the first. */
     struct asset_walk walk;
     struct checks_moment moment;
     int64_t oldest_stream_ns; /* Creation time; 0: there is no stream. */

@@ -7,6 +7,7 @@
 
 #include "broker/front/front.h"
 #include "broker/js/common/js.h"
+#include "broker/leaf/leaf_progress.h"
 #include "broker/monitor/monitor.h"
 #include "broker/monitor/monitor_codes.h"
 #include "broker/monitor/status/incidents.h"
@@ -60,6 +61,7 @@ struct vitals {
     bool busy;
     uint64_t saved_backup_s;
     struct incidents incidents;
+    struct standstill_texts standstills;
 };
 
 /* ---- the store directory ---- */
@@ -276,15 +278,13 @@ static void sample_clients(struct vitals *v, struct mono now)
     v->sampled = now;
 }
 
-static void sample_links(struct vitals *v)
+static void sample_work(struct vitals *v)
 {
-    struct front_figures front = front_figures(v->m->front);
-    uint64_t waiting = front.remotes - front.served;
-    uint64_t down = leaf_remotes_down(v->m->leaf);
-    v->figures[VITAL_FRONTS] = front.fronts;
-    v->figures[VITAL_FRONTS_MISSING] = front.missing;
-    v->figures[VITAL_FRONT_WAITS] = waiting;
-    v->figures[VITAL_REMOTES_DOWN] = down > waiting ? down - waiting : 0;
+    const struct broker_parts *parts = v->m->parts;
+    struct standstill_tally tally = standstill_tally_start(v->figures, &v->standstills);
+    leaf_progress_report(v->m->leaf, &tally.sink);
+    front_report_progress(v->m->front, &tally.sink);
+    if (parts->report_progress != NULL) parts->report_progress(parts->ctx, &tally.sink);
 }
 
 static void sample_config(struct vitals *v, const struct broker_options *o)
@@ -327,8 +327,9 @@ void vitals_sample(struct vitals *v)
     const struct cluster *cluster = v->m->parts->cluster;
     sample_clients(v, now);
     sample_jetstream(v, now);
-    sample_links(v);
+    sample_work(v);
     sample_config(v, v->m->o);
+    v->figures[VITAL_FRONTS] = front_figures(v->m->front).fronts;
     v->figures[VITAL_PORT_EXPOSED] = cluster != NULL && cluster_port_exposed(cluster);
     v->figures[VITAL_INCIDENTS] = incidents_sample(&v->incidents, now);
     visit_directory(v);
@@ -343,6 +344,11 @@ void vitals_reloaded(struct vitals *v)
 const uint64_t *vitals_figures(const struct vitals *v)
 {
     return v->figures;
+}
+
+const struct standstill_texts *vitals_standstills(const struct vitals *v)
+{
+    return &v->standstills;
 }
 
 uint64_t vitals_elections(const struct vitals *v)

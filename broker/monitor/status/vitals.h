@@ -3,6 +3,7 @@
  * Thread: loop, unless a function says otherwise. */
 #pragma once
 
+#include "broker/monitor/status/standstill.h"
 #include "cluster/recovery/quarantine.h"
 
 #define VITALS_SAMPLE_NS (500 * NS_PER_MS)
@@ -42,6 +43,9 @@ enum vital {
     VITAL_LONG_SYNC_NS,     /* The longest recent sync, if it took over two seconds. */
     VITAL_SAFE_MODE,        /* 1: it runs in safe mode. */
     VITAL_FRONTS_MISSING,   /* See front_missing.h. */
+    VITAL_LINKS_SILENT,     /* Leaf links whose other side does not answer. */
+    VITAL_REWRITES_STALLED, /* Rewrites that stand still. */
+    VITAL_BACKUPS_STALLED,  /* 1: a backup stands still. */
     VITALS
 };
 
@@ -67,6 +71,8 @@ void vitals_free(struct vitals *v);
 void vitals_sample(struct vitals *v);
 /* Returns the VITALS figures of the last sample. */
 const uint64_t *vitals_figures(const struct vitals *v);
+/* Returns the descriptions of the standstills that those figures count. */
+const struct standstill_texts *vitals_standstills(const struct vitals *v);
 /* Returns the number of Raft terms that began since this process started. */
 uint64_t vitals_elections(const struct vitals *v);
 /* Takes a sample after a reload. */

@@ -511,6 +511,7 @@ def test_a_restarted_hub_misses_a_killed_front_but_no_stopped_or_replaced_one(ma
     node.wait_log("FRONT-MISSING", 10 + WAIT_S)
     node.wait_for(lambda found: "front_missing" in found, "the missing front")
     assert missing(node) == ["killed"]
+    assert 'Front "killed" at 127.0.0.1. No progress' in str([f["details"] for f in node.json("/statusz")["findings"]])
     killed.start()
     node.wait_for(lambda found: "front_missing" not in found, "the front's return")
 

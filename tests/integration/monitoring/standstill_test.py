@@ -1,11 +1,13 @@
 """Doctor and the probes name work that stands still, repeats or is given up."""
 
 import json
+import pathlib
+import signal
 
 import leaves
 import monitoring
 from monitoring import doctor, new_node
-from servers import eventually, free_port
+from servers import Cluster, eventually, free_port
 
 
 def details(env, node, condition):
@@ -40,6 +42,80 @@ def test_copies_that_stand_still_are_named_on_every_node(env):
     client.api("STREAM.DELETE.FAR")
     client.api("STREAM.UPDATE.FULL", {"name": "FULL", "sources": [{"name": "ORDERS"}]})
     eventually(lambda: not stalled(nodes[0]), 20, every=0.2)
+
+
+def test_consumers_that_stand_still_below_their_limit_are_named(env):
+    node = new_node(env).start()
+    client = node.client()
+    monitoring.stream(client, "events")
+    monitoring.request_all(client, [("events", b"x" * 100_000)] * 100)
+    client.sub("to.deaf")
+    client.sub("to.healthy")
+    push = {"ack_policy": "none", "idle_heartbeat": 60 * 10**9}
+    monitoring.consumer(client, "events", "deaf", deliver_subject="to.deaf", flow_control=True, **push)
+    monitoring.consumer(client, "events", "healthy", deliver_subject="to.healthy", headers_only=True, **push)
+    for name, ack_wait_s in (("abandoned", 1), ("working", 3600)):
+        monitoring.consumer(client, "events", name, deliver_policy="last", ack_wait=ack_wait_s * 10**9)
+        assert len(client.fetch("events", name, 1)) == 1
+
+    node.wait_for(lambda found: {"consumer_stalled", "consumer_unattended"} <= found, "both conditions")
+    [stalled], [unattended] = details(env, node, "consumer_stalled"), details(env, node, "consumer_unattended")
+    assert stalled.startswith("deaf of stream events") and "No progress for" in stalled
+    assert unattended.startswith("abandoned of stream events") and "1 unacknowledged, 0 waiting" in unattended
+    client.api("CONSUMER.DELETE.events.deaf")
+    client.request(client.fetch("events", "abandoned", 1)[0].reply, b"+ACK")
+    assert not {"consumer_stalled", "consumer_unattended"} & node.conditions()
+
+
+def test_the_link_rewrite_and_backup_of_one_node_are_named_on_the_others(env):
+    """One test has all three, because the last two take 20 s to count as a standstill."""
+    port = free_port()
+    hub = leaves.start(env, "hub", leaves.listens(port))
+    remote = f'leafnodes {{ ping_interval: 1s, ping_max: 1000, remotes: [{{url: "nats://127.0.0.1:{port}"}}] }}\n'
+    configs = {"n1": "", "n2": remote, "n3": ""}
+    nodes = Cluster(new_node(env, name, config) for name, config in configs.items()).join("ocis", "127.0.0.1")
+    backed_up, linked, rekeyed = nodes.start().wait_jetstream()
+    monitoring.stream(backed_up.client(), "S")
+    rekeyed.stop()
+    quarantined = pathlib.Path(rekeyed.store, "jetstream", "damaged-1")
+    quarantined.mkdir()
+    env.file("n3.conf", monitoring.ACCOUNTS + f'jetstream {{ key: "{"k" * 32}" }}')
+    rekeyed.start().wait_jetstream()
+    tool = monitoring.admin(backed_up)
+    assert tool.request("$SYS.REQ.BACKUP.OPEN", b"", timeout=30).data.startswith(b"+")
+    leaves.wait_links(linked)
+    hub.send_signal(signal.SIGSTOP)
+
+    def named(node, condition, *words):
+        return any(all(word in detail for word in words) for detail in details(env, node, condition))
+
+    try:
+        eventually(lambda: named(backed_up, "leaf_down", "n2 receives nothing", 'Link to "hub"'), 60, every=1)
+    finally:
+        hub.send_signal(signal.SIGCONT)
+    eventually(lambda: named(linked, "backup_stalled", "n1 ", "the tool asks for nothing"), 60, every=1)
+    eventually(lambda: named(linked, "rewrite_stalled", "n3 ", "damaged-* directory"), 60, every=1)
+    tool.close()
+    quarantined.rmdir()
+    linked.wait_for(lambda found: not {"leaf_down", "backup_stalled", "rewrite_stalled"} & found, "the progress")
+
+
+def test_a_remote_and_a_front_report_their_last_error(env):
+    port = free_port()
+    remote = f'leafnodes {{ remotes: [{{url: "nats://app:wrong-password@127.0.0.1:{port}"}}] }}\n'
+    nodes = {
+        "leaf_down": new_node(env, "leaf", remote).start(),
+        "front_waits": leaves.start(env, "front", remote),
+    }
+
+    def all_report(error):
+        found = [detail for condition, node in nodes.items() for detail in details(env, node, condition)]
+        assert not any("wrong-password" in detail for detail in found)
+        return sum(f"Last error: 127.0.0.1:{port}: " in detail and error in detail for detail in found) == 2
+
+    eventually(lambda: all_report("connection refused"), 20, every=0.2)
+    leaves.start(env, "hub", leaves.listens(port, "authorization { user: app, password: right }"))
+    eventually(lambda: all_report("Authorization Violation"), 20, every=0.2)
 
 
 def test_a_message_that_comes_again_and_again_names_its_consumer(env):

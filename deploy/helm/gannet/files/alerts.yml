@@ -108,8 +108,8 @@ groups:
           severity: warning
         annotations:
           summary: "A leaf link is down"
-          description: "A node cannot open the link to one of its remotes. Unless another node has that link, no message crosses it. `gannet doctor` and the status page give the details."
-          action: "Read the LEAF-LINK lines in that node's log. Check the remote's address, login and certificates."
+          description: "A node cannot open the link to one of its remotes, or the other side of a link has not answered for ten seconds. Unless another node has that link, no message crosses it. `gannet doctor` and the status page give the details."
+          action: "Correct the cause of its last error: check the other server, the network, and the remote's address, login and certificates."
       - alert: GannetConfigNotApplied
         expr: max by (job, namespace) (nats_gannet_condition{condition="config_not_applied"}) > 0
         for: 5m
@@ -290,6 +290,15 @@ groups:
           summary: "A change of key is unfinished"
           description: "A node's key was changed or removed, and some of its data is still encrypted with an earlier data key. `gannet doctor` and the status page give the details."
           action: "Wait until the node has rewritten its data. Delete its jetstream/damaged-* directories, which are not rewritten."
+      - alert: GannetRewriteStalled
+        expr: max by (job, namespace) (nats_gannet_condition{condition="rewrite_stalled"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A rewrite stands still"
+          description: "A node has made no progress for 20 seconds in removing erased messages from its disk, or in rewriting its data after a change of key. `gannet doctor` and the status page give the details."
+          action: "Correct the cause of its last error. The rewrite continues by itself."
       - alert: GannetQuarantinedData
         expr: max by (job, namespace) (nats_gannet_condition{condition="quarantined_data"}) > 0
         for: 5m
@@ -351,8 +360,17 @@ groups:
           severity: warning
         annotations:
           summary: "A consumer has no subscriber"
-          description: "Messages wait for the consumer, but no client subscribes to it or has pulled from it for ten seconds. `gannet doctor` and the status page give the details."
+          description: "New or unacknowledged messages are due for the consumer, but no client subscribes to it or has pulled from it for ten seconds. `gannet doctor` and the status page give the details."
           action: "Start the application, or delete the consumer if it is no longer used."
+      - alert: GannetConsumerStalled
+        expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_stalled"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A consumer stands still"
+          description: "Messages wait for the consumer and a client is connected to it, but for ten seconds it has had no first delivery and no ack. `gannet doctor` and the status page give the details."
+          action: "Check that the application reads its messages and answers flow control, and that a pinned client still pulls."
       - alert: GannetDeadLettersWaiting
         expr: max by (job, namespace) (nats_gannet_condition{condition="dead_letters_waiting"}) > 0
         for: 5m
@@ -380,6 +398,15 @@ groups:
           summary: "No recent backup"
           description: "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake. `gannet doctor` and the status page give the details."
           action: "Run `gannet backup` on a schedule."
+      - alert: GannetBackupStalled
+        expr: max by (job, namespace) (nats_gannet_condition{condition="backup_stalled"}) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup stands still"
+          description: "`gannet backup` has a checkpoint open on a node, and has read nothing for 20 seconds. The node serves no other backup meanwhile, and drops this one after five minutes. `gannet doctor` and the status page give the details."
+          action: "Check the tool's process and the disk of its folder, then the node's disk and the quorum."
       - alert: GannetBackupLags
         expr: max by (job, namespace) (nats_gannet_condition{condition="backup_lags"}) > 0
         for: 5m
