@@ -15,18 +15,23 @@
 #include "store/base/codec/header.h"
 #include "store/base/logger.h"
 
-/* More than one, since streams of other accounts and domains may have the same name, and a client
- * may publish a message again with the headers that it has received. */
-#define ROUNDS_MAX 4
+/* Up to so many hops a message may return to a name, since streams of other accounts and domains may
+ * share it, and a client may publish a message again with the headers that it has received. The
+ * limit is low because a loop with several ways back multiplies the message at each hop. */
+#define FREE_HOPS 6
 
-/* Returns true if the header names the stream ROUNDS_MAX times. */
+/* Returns true if the message has used up its free hops, and has passed this stream before. */
 static bool has_circled(const struct stream *s, struct text header)
 {
     struct text rest = header_fields(header);
-    unsigned rounds = 0;
-    for (struct header_field f; header_next(&rest, &f);)
-        rounds += text_equal(f.name, TEXT("Nats-Stream")) && text_equal(f.value, s->config.name);
-    return rounds >= ROUNDS_MAX;
+    unsigned hops = 0;
+    bool passed = false;
+    for (struct header_field f; header_next(&rest, &f);) {
+        if (!text_equal(f.name, TEXT("Nats-Stream"))) continue;
+        hops++;
+        passed = passed || text_equal(f.value, s->config.name);
+    }
+    return passed && hops >= FREE_HOPS;
 }
 
 /* Logs the 1st, 2nd, 4th such message of a stream, and so on. */

@@ -5,6 +5,6 @@
 
 /* clang-format off */
 LOGGER_CODE(REPUBLISH_LOOP, "REPUBLISH-LOOP",
-    "A stream has stored a message that it has already republished four times, and does not republish it again.",
+    "A message has been republished six times, and has returned to a stream that it passed before. That stream stores it, but does not republish it again.",
     "Change the `republish` settings that lead back to this stream. The message's `Nats-Stream` headers list the streams that it has passed.");
 /* clang-format on */

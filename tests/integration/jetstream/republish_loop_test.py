@@ -1,4 +1,4 @@
-"""A message that streams republish into each other stops after four rounds, and a chain of streams is not cut."""
+"""A message that streams republish into each other stops after six hops, and a chain of streams is not cut."""
 
 import itertools
 
@@ -8,13 +8,13 @@ import leaves
 from js_helpers import make, messages, started
 from servers import WAIT_S, eventually
 
-COPIES = 5  # The first one, and one for each round.
+HOPS = 6
 
 
-def assert_loop_ends(node, client, name):
+def assert_loop_ends(node, client, name, copies=1 + HOPS // 2):
     node.wait_log(f"stream {name} of account")
     assert "(REPUBLISH-LOOP)" in node.log()
-    assert messages(client, name) == COPIES
+    assert messages(client, name) == copies
 
 
 @pytest.mark.parametrize("headers_only", [False, True])
@@ -25,7 +25,7 @@ def test_two_streams_that_republish_into_each_other(env, headers_only):
         make(c, name, [source], republish={"src": source, "dest": to, "headers_only": headers_only})
     c.js_pub("a", "x")
     assert_loop_ends(node, c, "A")
-    assert messages(c, "B") == COPIES - 1
+    assert messages(c, "B") == HOPS // 2
 
 
 @pytest.mark.parametrize("copy", [{"mirror": {"name": "A"}}, {"sources": [{"name": "A"}]}], ids=["mirror", "source"])
@@ -35,7 +35,21 @@ def test_a_copy_that_republishes_into_its_origin(env, copy):
     make(c, "A", ["a"])
     make(c, "B", [], republish={"src": "a", "dest": "a"}, **copy)
     c.js_pub("a")
-    assert_loop_ends(node, c, "B")
+    assert_loop_ends(node, c, "B", 1 + HOPS)
+
+
+def test_a_loop_with_two_ways_back(env):
+    env.only_gannet()
+    node, c = started(env)
+    make(c, "A", ["a"])
+    for name in "BC":
+        make(c, name, [], mirror={"name": "A"}, republish={"src": "a", "dest": "a"})
+    c.js_pub("a")
+    # Each hop doubles the message. Two of the last ones have passed only one mirror, so the other takes them on.
+    copies = 2 ** (HOPS + 1) - 1 + 2
+    eventually(lambda: messages(c, "B") == messages(c, "C") == copies, WAIT_S, "all copies")
+    node.wait_log("(REPUBLISH-LOOP)")
+    assert messages(c, "A") == copies
 
 
 def test_a_loop_across_a_leaf_link(env):
