@@ -233,42 +233,21 @@ void restore_tick(struct engine *e)
 
 /* ---- answers ---- */
 
-/* The last answer of a restore, while it waits for the peers (new_subjects.h). */
-struct restore_reply {
-    struct engine_ask ask;
-    struct account *account;
-    struct json_out json;
-    struct text to; /* Stored after the struct. */
-};
-
-static void reply_send(struct engine_ask *ask, struct text answer)
-{
-    struct restore_reply *reply = CONTAINER_OF(ask, struct restore_reply, ask);
-    (void)answer;
-    if (ask->engine->started)
-        engine_reply(ask->engine, reply->account, reply->to, json_out_end(&reply->json));
-    json_out_free(&reply->json);
-    free(reply);
-}
-
 /* Answers with the stream or the error, as STREAM.CREATE does. */
 static void restore_answer(struct restore *r, struct text to, const struct apply_result *res)
 {
+    struct json_out j;
     if (to.bytes == 0) return;
-    struct restore_reply *reply = check_alloc(sizeof *reply + to.bytes);
-    char *at = (char *)(reply + 1);
-    reply->ask = (struct engine_ask){.engine = r->engine, .done = reply_send};
-    reply->account = r->chunks.account;
-    reply->to = text_copy_to(&at, to);
-    json_out_begin(&reply->json);
-    json_out_string(&reply->json, "type", "io.nats.jetstream.api.v1.stream_create_response");
+    json_out_begin(&j);
+    json_out_string(&j, "type", "io.nats.jetstream.api.v1.stream_create_response");
     if (res->error != JS_OK) {
-        api_error(&reply->json, res->error, res->detail);
-        reply_send(&reply->ask, (struct text){0});
+        api_error(&j, res->error, res->detail);
+        engine_reply(r->engine, r->chunks.account, to, json_out_end(&j));
     } else {
-        js_info_stream_members(r->engine, res->stream, &reply->json, NULL);
-        new_subjects_send(res->stream, &reply->ask);
+        js_info_stream_members(r->engine, res->stream, &j, NULL);
+        new_subjects_answer(res->stream, r->chunks.account, to, json_out_end(&j));
     }
+    json_out_free(&j);
 }
 
 static void restore_refuse(struct restore *r, struct text to, const char *why)

@@ -5,6 +5,7 @@
 
 #include "broker/account/subject.h"
 #include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/stream/hold.h"
 
 struct new_subjects {
@@ -39,6 +40,34 @@ void new_subjects_send(const struct stream *s, struct engine_ask *ask)
     }
     engine_frames_ask(js->engine, ask, js->account, NEW_SUBJECTS, writer_all(&w));
     writer_free(&w);
+}
+
+struct waiting_answer {
+    struct engine_ask ask;
+    struct account *account;
+    struct text to, body; /* Stored after the struct. */
+};
+
+static void answer_send(struct engine_ask *ask, struct text unused)
+{
+    struct waiting_answer *w = CONTAINER_OF(ask, struct waiting_answer, ask);
+    (void)unused;
+    if (ask->engine->started) engine_reply(ask->engine, w->account, w->to, w->body);
+    free(w);
+}
+
+void new_subjects_answer(const struct stream *s,
+                         struct account *a,
+                         struct text to,
+                         struct text body)
+{
+    struct waiting_answer *w = check_alloc(sizeof *w + to.bytes + body.bytes);
+    char *at = (char *)(w + 1);
+    w->ask.done = answer_send;
+    w->account = a;
+    w->to = text_copy_to(&at, to);
+    w->body = text_copy_to(&at, body);
+    new_subjects_send(s, &w->ask);
 }
 
 /* ---- holding messages ---- */

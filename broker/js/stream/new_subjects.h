@@ -23,6 +23,11 @@ void new_subjects_init(struct engine *e);
 /* Sends the stream's subjects to the peers. Calls ask->done when they have replied; without peers,
  * before it returns. */
 void new_subjects_send(const struct stream *s, struct engine_ask *ask);
+/* Sends the subjects in the same way, and then a copy of `body` to the subject `to`. */
+void new_subjects_answer(const struct stream *s,
+                         struct account *a,
+                         struct text to,
+                         struct text body);
 /* Takes such a question of a peer, and replies to it. */
 void new_subjects_take(struct js_account *ja, node_id from, uint64_t id, struct text body);
 /* Returns true if a stand-in holds the message. No stream may take it yet, because the stream that
