@@ -663,9 +663,11 @@ static void bootstrap_tick(struct env_timer *t)
 {
     struct bootstrap *b = CONTAINER_OF(t, struct bootstrap, timer);
     if (b->cluster->closing) return;
+    /* A member only repeats its view, and sleeps in between. */
+    bool rests = view_how(b) == VIEW_MEMBER && b->ticks >= BOOTSTRAP_TICKS_ALONE && b->told != 0;
     b->ticks++;
-    if (b->ticks % BOOTSTRAP_TICKS_TELL == 0) b->told = 0;
-    env_timer_start(t, BOOTSTRAP_TICK_NS);
+    if (rests || b->ticks % BOOTSTRAP_TICKS_TELL == 0) b->told = 0;
+    env_timer_start(t, rests ? BOOTSTRAP_TICKS_TELL * BOOTSTRAP_TICK_NS : BOOTSTRAP_TICK_NS);
     decide(b);
 }
 
