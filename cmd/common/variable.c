@@ -4,6 +4,8 @@
 
 #include "store/base/text.h"
 
+#define WHITE_SPACE " \t\r\n"
+
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t';
@@ -15,12 +17,16 @@ static bool starts_comment(const char *value, const char *at)
            (at[0] == '#' || at[0] == ';' || (at[0] == '/' && at[1] == '/' && at != value));
 }
 
-bool variable_has_comment(const char *value)
+const char *variable_suspicion(const char *value)
 {
+    if (value == NULL) return NULL;
     for (const char *at = value + (value[0] != '\0'); *at != '\0'; at++) {
-        if (starts_comment(value, at)) return true;
+        if (starts_comment(value, at))
+            return "seems to end in a comment, which is taken as part of the value; put it on a "
+                   "line of its own";
     }
-    return false;
+    if (text_trim(text_of(value), WHITE_SPACE).bytes == strlen(value)) return NULL;
+    return "begins or ends with a blank or a line end, which is taken as part of the value";
 }
 
 /* Outside the password of a URL, a `#` needs no blank before it. */
@@ -29,14 +35,24 @@ static bool ends_address(const char *at)
     return at[0] == '#' && memchr(at, '@', strcspn(at, " \t")) == NULL;
 }
 
-const char *variable_without_comment(struct arena *a, const char *value)
+static struct text line_without_comment(const char *line)
 {
-    const char *end = value;
-    if (value == NULL) return NULL;
-    while (*end != '\0' && !starts_comment(value, end) && !ends_address(end)) {
+    const char *end = line;
+    while (*end != '\0' && !starts_comment(line, end) && !ends_address(end)) {
         end++;
     }
-    if (*end == '\0') return value;
-    struct text kept = text_trim((struct text){value, (size_t)(end - value)}, " \t");
-    return kept.bytes == 0 ? NULL : arena_string(a, kept);
+    return text_trim((struct text){line, (size_t)(end - line)}, WHITE_SPACE);
+}
+
+const char *variable_without_comment(struct arena *a, const char *value)
+{
+    const char *all = NULL;
+    for (struct text rest = text_of(value); rest.bytes != 0;) {
+        struct text kept = line_without_comment(arena_string(a, text_cut(&rest, '\n')));
+        if (kept.bytes == 0) continue;
+        bool separated = all == NULL || text_ends(text_of(all), TEXT(","));
+        all = arena_print(a, "%s%s%.*s", all == NULL ? "" : all, separated ? "" : ",",
+                          (int)kept.bytes, kept.at);
+    }
+    return all;
 }

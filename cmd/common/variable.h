@@ -13,13 +13,12 @@ static inline const char *variable_value(const char *name)
     return value == NULL || value[0] == 0 ? NULL : value;
 }
 
-/* systemd and Docker keep a comment at the end of a line of an env file in the value. */
+/* systemd and Docker keep a comment at the end of a line of an env file in the value. Docker also
+ * keeps blanks there, and a value from a YAML block or from a secret may end in a line end. */
 
-#define VARIABLE_COMMENT_WARNING                                                                   \
-    "seems to end in a comment, which is taken as part of the value; put it on a line of its own"
-
-/* Returns true if a blank in the value is followed by `#`, `;` or two slashes. */
-bool variable_has_comment(const char *value);
-/* Cuts such a comment off a value that can't contain one: a word, or a list of addresses. Returns
- * NULL if nothing is left, or if the value is NULL. */
+/* Returns a warning, to follow the variable's name, if a value that is taken as it is seems to
+ * have such a remnant; otherwise NULL. */
+const char *variable_suspicion(const char *value);
+/* Removes them from a value that can't contain any: a word, or a list of addresses, whose lines it
+ * joins with commas. Returns NULL if nothing is left, or if the value is NULL. */
 const char *variable_without_comment(struct arena *a, const char *value);

@@ -1,6 +1,7 @@
 /* ocis_front.c - see ocis_front.h. */
 #include "cmd/ocis/ocis_front.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -37,8 +38,18 @@ bool ocis_front_is_front(const struct ocis *o)
     return is_set(o, OCIS_HUB);
 }
 
+/* Refuses quotes, and the marks with which a remark begins. */
+static bool is_host(struct text host)
+{
+    for (size_t i = 0; i < host.bytes; i++) {
+        if (!isalnum((unsigned char)host.at[i]) && strchr("._-:%", host.at[i]) == NULL)
+            return false;
+    }
+    return !text_starts(host, TEXT("-"));
+}
+
 /* A URL without a login takes that of the variables, or else that of the URL before it. */
-static void add_urls(const struct ocis *o, struct conf *c, struct conf_node *remote)
+static int add_urls(const struct ocis *o, struct conf *c, struct conf_node *remote)
 {
     const struct ocis_setting *hub = &o->values[OCIS_HUB];
     struct conf_node *urls = conf_node_add(c, remote, CONF_ARRAY, "urls", hub->origin);
@@ -50,14 +61,17 @@ static void add_urls(const struct ocis *o, struct conf *c, struct conf_node *rem
                             url_encoded(a, text_of(o->values[OCIS_HUB_PASSWORD].text)));
     }
     char *rest = arena_string(a, text_of(hub->text));
-    for (char *text; (text = strsep(&rest, ", ")) != NULL;) {
+    for (char *text; (text = strsep(&rest, ", \t\r\n")) != NULL;) {
         const struct url u = url_split(text_of(text));
         if (text[0] == '\0') continue;
+        if (!is_host(u.host))
+            return refuse(c, hub, "has a word that is no address; remove quotes and remarks");
         if (u.scheme.at != NULL) scheme = arena_string(a, u.scheme);
         if (u.login.at != NULL) login = arena_print(a, "%s@", arena_string(a, u.login));
         conf_node_add(c, urls, CONF_STRING, NULL, hub->origin)->text =
             arena_print(a, "%s://%s%s", scheme, login, u.location.at);
     }
+    return 0;
 }
 
 /* The hub tells fronts apart by name, and two of them may have the same host name. */
@@ -81,7 +95,8 @@ static int set_front(const struct ocis *o, struct conf *c)
     struct conf_node *remotes = conf_node_add(c, NULL, CONF_ARRAY, NULL, hub->origin);
     struct conf_node *remote = conf_node_add(c, remotes, CONF_MAP, NULL, hub->origin);
     struct conf_node *tls = NULL;
-    add_urls(o, c, remote);
+    int rc = add_urls(o, c, remote);
+    if (rc != 0) return rc;
     for (size_t i = 0; i < ARRAY_COUNT(remote_rows); i++) {
         const struct ocis_setting *s = &o->values[remote_rows[i].value];
         if (s->text[0] == '\0') continue;
@@ -94,7 +109,7 @@ static int set_front(const struct ocis *o, struct conf *c)
     if (access(store, F_OK) == 0) {
         conf_value_warn(c, NULL, "a front has no store, so the data in %s is not served", store);
     }
-    int rc = is_set(o, OCIS_SERVER_NAME) ? 0 : set_name(c);
+    rc = is_set(o, OCIS_SERVER_NAME) ? 0 : set_name(c);
     return rc == 0 ? conf_set_node(c, "leafnodes.remotes", remotes) : rc;
 }
 

@@ -344,6 +344,7 @@ static bool excludes_comments(size_t value)
         OCIS_MONITORING_HOST,
         OCIS_MONITORING_PORT,
         OCIS_PROFILE,
+        OCIS_DEFERRED_SYNC,
     };
     for (size_t i = 0; i < ARRAY_COUNT(plain); i++) {
         if (plain[i] == value) return true;
@@ -351,10 +352,10 @@ static bool excludes_comments(size_t value)
     return ocis_settings_rows[value].type == OCIS_BOOL;
 }
 
-static void warn_of_comment(struct ocis *o, const char *name)
+static void warn_of_remnant(struct ocis *o, const char *name, const char *text)
 {
-    const char *text = variable_value(name);
-    if (text != NULL && variable_has_comment(text)) warn(o, "%s " VARIABLE_COMMENT_WARNING, name);
+    const char *suspicion = variable_suspicion(text);
+    if (suspicion != NULL) warn(o, "%s %s", name, suspicion);
 }
 
 static void take_variable(struct ocis *o, size_t value, const char *name)
@@ -363,8 +364,11 @@ static void take_variable(struct ocis *o, size_t value, const char *name)
     const char *text = variable_value(name);
     if (excludes_comments(value)) {
         text = variable_without_comment(&o->arena, text);
+    } else if (text != NULL && (value == OCIS_STORE_KEY || value == OCIS_STORE_PREV_KEY)) {
+        /* Line ends after a key do not count. */
+        warn_of_remnant(o, name, arena_string(&o->arena, text_trim(text_of(text), "\r\n")));
     } else if (value != OCIS_POLICIES) { /* Its language has comments. */
-        warn_of_comment(o, name);
+        warn_of_remnant(o, name, text);
     }
     /* Kubernetes sets NATS_NATS_PORT so for a service named nats-nats; ocis skips it, too. */
     if (text == NULL || (value == OCIS_PORT && strncmp(text, "tcp://", 6) == 0)) return;
@@ -385,7 +389,7 @@ static void read_environment(struct ocis *o)
     if (enable != NULL && bool_text(enable) != bool_text("false"))
         take_variable(o, OCIS_ENABLE_TLS, "ENABLE_TLS");
     for (size_t i = 0; i < ARRAY_COUNT(folders); i++)
-        warn_of_comment(o, folders[i]);
+        warn_of_remnant(o, folders[i], variable_value(folders[i]));
     for (size_t value = 0; value < OCIS_VALUES; value++) {
         char *rest = arena_string(&o->arena, text_of(ocis_settings_rows[value].variables));
         for (const char *name = NULL; (name = strsep(&rest, " ")) != NULL;)
@@ -435,6 +439,9 @@ static int check_value(struct ocis *o, size_t value)
         return fail(
             o, "%s: the value has a carriage return; save the file that sets it with LF line ends",
             s->origin);
+    if (value == OCIS_LOG_LEVEL &&
+        !conf_text_among(s->text, "|panic|fatal|error|warn|warning|info|debug|trace"))
+        warn(o, "%s: '%.50s' is no log level, so the level is error", s->origin, s->text);
     if (row->type != OCIS_BOOL) return 0;
     if (bool_text(s->text) == NULL)
         return fail(o, "%s: '%.200s' is neither true nor false", s->origin, s->text);

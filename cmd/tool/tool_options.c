@@ -133,8 +133,8 @@ static void fill_from_variables(struct tool_login *l, bool gannet)
         const char *name = gannet ? row->gannet_variable : row->nats_variable;
         const char *value = name != NULL ? variable_value(name) : NULL;
         if (row->at == AT(url)) value = variable_without_comment(&texts, value);
-        if (value != NULL && variable_has_comment(value))
-            (void)fprintf(stderr, "gannet: warning: %s " VARIABLE_COMMENT_WARNING "\n", name);
+        const char *suspicion = variable_suspicion(value);
+        if (suspicion != NULL) (void)fprintf(stderr, "gannet: warning: %s %s\n", name, suspicion);
         *field_of(&given, row) = value;
     }
     /* With NATS_URL, the other variables of `nats` are meant for that server. */

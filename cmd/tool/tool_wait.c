@@ -13,7 +13,8 @@
 
 bool tool_wait_start(struct tool_wait *w)
 {
-    const char *value = variable_value("GANNET_WAIT");
+    static struct arena texts;
+    const char *value = variable_without_comment(&texts, variable_value("GANNET_WAIT"));
     uint64_t seconds = 0;
     if (value != NULL && (!text_to_u64(text_of(value), &seconds) || seconds > SECONDS_MAX)) {
         (void)fprintf(stderr, "gannet: GANNET_WAIT must be a number of seconds, at most %d\n",

@@ -22,6 +22,35 @@ def test_a_comment_behind_addresses_adds_no_host(env, comment):
     assert len(routes) == 1 and "a.example" in routes[0]
 
 
+@pytest.mark.parametrize("between", [",\n", "\n", " # the first\n", ",\r\n"])
+def test_addresses_may_stand_on_several_lines(env, between):
+    front = ocis_node(env, GANNET_HUB=f"a.example{between}b.example\n")
+    assert [line.split('"')[1] for line in shown(front, ".urls[")] == ["nats://a.example", "nats://b.example"]
+    routes = f"nats://a.example:6222{between}nats://b.example:6222\n"
+    member = ocis_node(env, "n2", GANNET_SERVER_NAME="n2", GANNET_CLUSTER_ROUTES=routes)
+    assert re.findall(r"(\w)\.example", "".join(shown(member, "cluster.routes"))) == ["a", "b"]
+
+
+@pytest.mark.parametrize("hub", ['"a.example,b.example"', "a.example;b.example", "a.example (old)", "a.example -- old"])
+def test_a_hub_with_quotes_or_a_remark_is_refused(env, hub):
+    result = ocis_node(env, GANNET_HUB=hub).run("server", "-t")
+    assert result.returncode == 1 and "GANNET_HUB has a word that is no address" in result.stderr
+
+
+def test_white_space_is_dropped_from_words_and_named_in_secrets_and_paths(env):
+    words = {"NATS_LOG_LEVEL": "debug ", "GANNET_READ_LEASES": "true\r", "GANNET_DEFERRED_SYNC": "1s # a\n"}
+    kept = {"GANNET_ADMIN_PASSWORD": "s3cret\n", "NATS_NATS_STORE_DIR": env.folder + "/store "}
+    node = ocis_node(env, **words, **kept, GANNET_STORE_KEY="k" * 32 + "\n")
+    assert '"debug"' in shown(node, "log.level")[0] and "true" in shown(node, "read_leases")[0]
+    result = node.run("server", "-t")
+    assert result.returncode == 0 and "s3cret" not in result.stderr
+    assert set(re.findall(r"(\w+) begins or ends with a blank", result.stderr)) == set(kept)
+
+
+def test_an_unknown_log_level_is_named(env):
+    assert "'loud' is no log level" in ocis_node(env, NATS_LOG_LEVEL="loud").run("server", "-t").stderr
+
+
 def test_words_and_switches_lose_their_comment(env):
     node = ocis_node(env, NATS_LOG_LEVEL="debug # for now", GANNET_READ_LEASES="true # a", GANNET_MAX_PAYLOAD="2MB # b")
     assert '"debug"' in shown(node, "log.level")[0]
