@@ -61,8 +61,8 @@ static const char *request_for(struct arena *a,
 {
     bool bearer = token != NULL && strpbrk(token, "\r\n") == NULL;
     base = text_trim(base, "/");
-    return arena_print(a, "GET %s%s%s HTTP/1.0\r\nHost: %s\r\n%s\r\n", base.bytes != 0 ? "/" : "",
-                       arena_string(a, base), path, host,
+    return arena_print(a, "GET %s%s%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%s\r\n",
+                       base.bytes != 0 ? "/" : "", arena_string(a, base), path, host,
                        bearer ? arena_print(a, "Authorization: Bearer %s\r\n", token) : "");
 }
 

@@ -1,9 +1,11 @@
 """Each condition is produced, and `gannet doctor` names it."""
 
 import hashlib
+import http.server
 import json
 import pathlib
 import subprocess
+import threading
 import time
 
 import pytest
@@ -202,6 +204,23 @@ def test_the_debug_port_is_found_by_the_settings_of_the_service(env):
     assert (done.returncode, done.stdout[:11]) == (0, "All is well"), done
     done = doctor(env.binary, f"http://127.0.0.1:{node.http_port}")
     assert done.returncode == 3 and "NATS_DEBUG_TOKEN" in done.stderr
+
+
+def test_doctor_passes_a_proxy_that_needs_http_1_1(env):
+    node = new_node(env).start()
+
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = json.dumps(node.json(self.path)).encode()
+            chunks = b"".join(b"%x\r\n%s\r\n" % (len(part), part) for part in (body[:9], body[9:], b""))
+            passed = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + chunks
+            refused = b"HTTP/1.1 426 Upgrade Required\r\nContent-Length: 0\r\n\r\n"
+            self.wfile.write(passed if self.request_version == "HTTP/1.1" else refused)
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.handle_request, daemon=True).start()
+        done = doctor(env.binary, f"http://127.0.0.1:{proxy.server_port}")
+    assert done.returncode < 2 and "n1" in done.stdout, done
 
 
 def test_what_cannot_be_examined_ends_with_status_3(env):
