@@ -195,6 +195,11 @@ class Issuer(contextlib.AbstractContextManager):
                 issuer.requests.append((self.path, self.headers["Authorization"]))
                 issuer.answers.wait(30)
                 body = issuer.pages.get(self.path)
+                if self.path in issuer.redirects:
+                    self.send_response(302)
+                    self.send_header("Location", issuer.redirects[self.path])
+                    self.end_headers()
+                    return
                 if issuer.behind_proxy:
                     self.answer_as_a_proxy(body.encode())
                     return
@@ -212,6 +217,7 @@ class Issuer(contextlib.AbstractContextManager):
             def log_message(self, *_: Any) -> None:
                 pass
 
+        self.redirects: dict[str, str] = {}
         self.behind_proxy = False  # Whether it refuses HTTP/1.0 and answers in chunks.
         self.authority = certs.Authority(folder)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -11,18 +11,21 @@
 #include "store/base/check.h"
 
 #define HTTPS_PORT 443
+#define REDIRECTS_MAX 3
 #define HEAD_BYTES_MAX (64L * 1024)
 
 struct transfer {
     const struct https_get_request *request;
     struct arena *arena;
     SSL_CTX *tls;
+    const char *url, *bearer; /* The request's, until a redirect changes them. */
     const char *host, *host_header, *target;
     uint16_t port;
     /* The attempt at one address. */
     struct event_base *events;
     const char *failure;
-    int status; /* 0 until an answer has come. */
+    int status;           /* 0 until an answer has come. */
+    const char *location; /* The target of a redirect; NULL: the answer is none. */
     struct text body;
 };
 
@@ -34,7 +37,7 @@ static void *allocated(void *object)
 
 static bool parse_url(struct transfer *t)
 {
-    struct evhttp_uri *uri = evhttp_uri_parse(t->request->url);
+    struct evhttp_uri *uri = evhttp_uri_parse(t->url);
     if (uri == NULL) return false;
     const char *host = evhttp_uri_get_host(uri), *path = evhttp_uri_get_path(uri);
     const char *query = evhttp_uri_get_query(uri);
@@ -68,6 +71,9 @@ static void on_answer(struct evhttp_request *answer, void *ctx)
         if (t->failure == NULL) t->failure = "the connection failed";
         return;
     }
+    const char *location = evhttp_find_header(evhttp_request_get_input_headers(answer), "Location");
+    if (t->status / 100 == 3 && location != NULL)
+        t->location = arena_string(t->arena, text_of(location));
     struct evbuffer *input = evhttp_request_get_input_buffer(answer);
     size_t bytes = evbuffer_get_length(input);
     char *at = arena_alloc(t->arena, bytes + 1);
@@ -84,9 +90,9 @@ static struct evhttp_request *request_new(struct transfer *t)
     (void)evhttp_add_header(headers, "User-Agent", "gannet");
     (void)evhttp_add_header(headers, "Accept", "application/json, */*");
     (void)evhttp_add_header(headers, "Connection", "close");
-    if (t->request->bearer != NULL)
+    if (t->bearer != NULL)
         (void)evhttp_add_header(headers, "Authorization",
-                                arena_print(t->arena, "Bearer %s", t->request->bearer));
+                                arena_print(t->arena, "Bearer %s", t->bearer));
     return request;
 }
 
@@ -146,9 +152,32 @@ static void ask_host(struct transfer *t)
     freeaddrinfo(all);
 }
 
+static void follow_redirects(struct transfer *t)
+{
+    for (int i = 0; i < REDIRECTS_MAX && t->failure == NULL && t->location != NULL; i++) {
+        const char *from = t->host_header, *to = t->location;
+        t->location = NULL;
+        t->status = 0;
+        if (to[0] != '/') {
+            t->url = to;
+        } else if (to[1] == '/') {
+            t->url = arena_print(t->arena, "https:%s", to);
+        } else {
+            t->url = arena_print(t->arena, "https://%s%s", from, to);
+        }
+        if (!parse_url(t)) {
+            t->failure = "the answer redirects to an address that is no https:// URL";
+            return;
+        }
+        if (strcmp(from, t->host_header) != 0) t->bearer = NULL;
+        ask_host(t);
+    }
+}
+
 const char *https_get(const struct https_get_request *request, struct arena *a, struct text *body)
 {
-    struct transfer t = {.request = request, .arena = a};
+    struct transfer t = {
+        .request = request, .arena = a, .url = request->url, .bearer = request->bearer};
     if (!parse_url(&t)) return arena_print(a, "\"%.200s\" is no https:// URL", request->url);
     t.tls = allocated(SSL_CTX_new(TLS_client_method()));
     SSL_CTX_set_verify(t.tls, SSL_VERIFY_PEER, NULL);
@@ -160,6 +189,7 @@ const char *https_get(const struct https_get_request *request, struct arena *a, 
         ask_host(&t);
     else
         t.failure = "cannot load the certificate authorities";
+    follow_redirects(&t);
     SSL_CTX_free(t.tls);
     ERR_clear_error();
     if (t.failure != NULL) return arena_print(a, "%.200s: %s", request->url, t.failure);

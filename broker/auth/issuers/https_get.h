@@ -1,5 +1,5 @@
-/* https_get.h - one GET request with libevent's HTTP/1.1 client. It follows no redirect, uses no
- * proxy, and accepts only HTTPS with a verified certificate. Thread: any; the call blocks. */
+/* https_get.h - one GET request with libevent's HTTP/1.1 client. It follows a few redirects, uses
+ * no proxy, and accepts only HTTPS with a verified certificate. Thread: any; the call blocks. */
 #pragma once
 
 #include "store/base/arena.h"
@@ -10,7 +10,8 @@
 struct https_get_request {
     const char *url;
     const char *ca_file; /* NULL: the system's authorities. */
-    const char *bearer;  /* A token without line ends, or NULL. */
+    const char
+        *bearer; /* A token without line ends, or NULL. It goes only to the URL's own server. */
     size_t body_bytes_max;
 };
 

@@ -147,6 +147,7 @@ static const struct algorithm algorithms[] = {
     {"ES384", "EC",  "P-384",   "SHA384", 48, false, ec_key},
     {"ES512", "EC",  "P-521",   "SHA512", 66, false, ec_key},
     {"EdDSA", "OKP", "Ed25519", NULL,     32, false, ed25519_key},
+    {"Ed25519", "OKP", "Ed25519", NULL,   32, false, ed25519_key}, /* Its fully specified name. */
 };
 /* clang-format on */
 
@@ -160,13 +161,24 @@ static bool absent_or(const json_t *jwk, const char *name, const char *value)
     return json_object_get(jwk, name) == NULL || text_equal(jws_string(jwk, name), text_of(value));
 }
 
+static bool may_verify(const json_t *jwk)
+{
+    const json_t *operations = json_object_get(jwk, "key_ops");
+    bool listed = json_array_size(operations) == 0;
+    for (size_t i = 0; i < json_array_size(operations); i++) {
+        struct text operation = text_of(json_string_value(json_array_get(operations, i)));
+        listed |= text_has_word(TEXT("verify sign"), operation);
+    }
+    return listed && absent_or(jwk, "use", "sig");
+}
+
 static void add_key(struct jws_keys *keys, const json_t *jwk)
 {
     struct jws_key key = {0};
     for (const struct algorithm *a = algorithms; a < ARRAY_END(algorithms); a++) {
         if (!text_equal(jws_string(jwk, "kty"), text_of(a->key_type)) ||
             !text_equal(jws_string(jwk, "crv"), text_of(a->curve)) ||
-            !absent_or(jwk, "alg", a->name) || !absent_or(jwk, "use", "sig"))
+            !absent_or(jwk, "alg", a->name) || !may_verify(jwk))
             continue;
         if (key.algorithms == 0) key.key = a->decode(a, jwk);
         key.algorithms |= bit_of(a);

@@ -146,6 +146,25 @@ def test_keys_come_through_a_proxy_that_needs_http_1_1(env):
         assert attempt(node, KEY.token(NAME)) == "accepted"
 
 
+def test_redirects_are_followed_and_the_nodes_token_stays_with_its_server(env):
+    with Issuer(env.folder + "/issuer") as issuer, Issuer(env.folder + "/other", KEY) as other:
+        issuer.redirects = {"/keys": "/moved", "/moved": other.url + "/keys"}
+        both = env.file("both.pem", "".join(Path(each.authority.ca).read_text() for each in (issuer, other)))
+        source = f'issuer: "{NAME}", keys_url: "{issuer.url}/keys", ca_file: "{both}"'
+        node = start(env, config(f'{source}, token_file: "{env.file("token", "own")}"'))
+        assert attempt(node, KEY.token(NAME)) == "accepted"
+        assert issuer.requests == [("/keys", "Bearer own"), ("/moved", "Bearer own")]
+        assert other.requests == [("/keys", None)]
+
+
+def test_a_key_verifies_only_if_its_operations_allow_it(env):
+    keys = {operation: SigningKey("EdDSA", operation) for operation in ("verify", "encrypt")}
+    listed = json.dumps({"keys": [{**key.jwk(), "key_ops": [operation]} for operation, key in keys.items()]})
+    node = start(env, config(f'issuer: "{NAME}", keys_file: "{env.file("keys.json", listed)}"'))
+    assert attempt(node, keys["verify"].token(NAME, {"alg": "Ed25519"})) == "accepted"
+    assert attempt(node, keys["encrypt"].token(NAME)) != "accepted"
+
+
 @pytest.mark.parametrize("left", ["[]", "null", '[{"kty": "oct", "k": "AA"}]'])
 def test_a_withdrawn_key_stops_working_also_if_no_key_is_left(env, left):
     with Issuer(env.folder + "/issuer", KEY) as issuer:
@@ -237,7 +256,7 @@ def test_keys_url_gets_the_nodes_own_token_which_names_the_issuer(env):
         assert issuer.requests == [("/keys", f"Bearer {first}"), ("/keys", "Bearer rotated")]
 
 
-@pytest.mark.parametrize("fault", ["authority", "name", "issuer", "plain", "missing", "large"])
+@pytest.mark.parametrize("fault", ["authority", "name", "issuer", "plain", "missing", "large", "loop", "to plain"])
 def test_keys_from_a_doubtful_source_are_not_used(env, fault):
     with Issuer(env.folder + "/issuer", KEY, names="DNS:other" if fault == "name" else "IP:127.0.0.1") as issuer:
         document = {"issuer": issuer.url + ("/x" if fault == "issuer" else ""), "jwks_uri": issuer.url + "/keys"}
@@ -246,6 +265,8 @@ def test_keys_from_a_doubtful_source_are_not_used(env, fault):
         issuer.pages["/.well-known/openid-configuration"] = json.dumps(document)
         if fault == "authority":
             issuer.authority = certs.Authority(env.folder + "/other")
+        if fault in ("loop", "to plain"):
+            issuer.redirects["/keys"] = "/keys" if fault == "loop" else issuer.url.replace("https", "http") + "/keys"
         if fault in ("missing", "large"):
             issuer.pages["/keys"] = None if fault == "missing" else " " * 300000 + key_set(KEY)
         node = start(env, config(by_discovery(issuer)))
