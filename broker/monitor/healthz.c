@@ -71,11 +71,29 @@ static bool check_apart(struct monitor *m, struct health *h)
                   "this server and %.255s are no cluster: each has data of its own", name);
 }
 
+static bool asks(struct monitor_query *q, const char *name)
+{
+    return monitor_query_text(q, name)[0] != '\0';
+}
+
+static bool check_names(struct monitor_query *q, struct health *h)
+{
+    if (asks(q, "stream") && !asks(q, "account"))
+        return unwell(h, 400, "BAD_REQUEST",
+                      "\"account\" must not be empty when checking stream health");
+    if (asks(q, "consumer") && !asks(q, "stream"))
+        return unwell(h, 400, "BAD_REQUEST",
+                      "\"stream\" must not be empty when checking consumer health");
+    return true;
+}
+
+/* All assets are replicated alike: they are current when the log is. */
 static bool check_asset(struct monitor *m, struct monitor_query *q, struct health *h)
 {
     const char *account = monitor_query_text(q, "account");
     const char *stream = monitor_query_text(q, "stream");
     const char *consumer = monitor_query_text(q, "consumer");
+    if (!js_here(m) || account[0] == '\0') return true;
     struct account *a = accounts_get(m->o->accounts, text_of(account));
     if (a == NULL || !a->jetstream)
         return unwell(h, 404, "ACCOUNT", "JetStream account \"%.90s\" not found", account);
@@ -89,11 +107,6 @@ static bool check_asset(struct monitor *m, struct monitor_query *q, struct healt
         h, 404, "CONSUMER",
         "JetStream consumer \"%.90s\" not found for stream \"%.90s\" on account \"%.90s\"",
         consumer, stream, account);
-}
-
-static bool asks(struct monitor_query *q, const char *name)
-{
-    return monitor_query_text(q, name)[0] != '\0';
 }
 
 /* A node whose JetStream is on has no Raft group only if the cluster has removed it. */
@@ -117,12 +130,7 @@ static bool check_all(struct monitor *m, struct monitor_query *q, struct health 
     liveness |= monitor_query_flag(q, "js-enabled");
     bool whole_node = monitor_query_flag(q, "js-server-only");
     whole_node |= monitor_query_flag(q, "js-meta-only") && m->parts->cluster != NULL;
-    if (asks(q, "stream") && !asks(q, "account"))
-        return unwell(h, 400, "BAD_REQUEST",
-                      "\"account\" must not be empty when checking stream health");
-    if (asks(q, "consumer") && !asks(q, "stream"))
-        return unwell(h, 400, "BAD_REQUEST",
-                      "\"stream\" must not be empty when checking consumer health");
+    if (!check_names(q, h)) return false;
     if (m->listener->lame_duck)
         return unwell(h, 500, "CONNECTION", "lame duck: this server is leaving");
     if (!check_alive(m, h)) return false;
@@ -130,8 +138,7 @@ static bool check_all(struct monitor *m, struct monitor_query *q, struct health 
     if (m->listener->sock == NULL && !m->parts->remote)
         return unwell(h, 503, "CONNECTION", "clients are not accepted yet");
     if (!check_member(m, h)) return false;
-    /* All assets are replicated alike: they are current when the log is. */
-    return !js_here(m) || whole_node || !asks(q, "account") || check_asset(m, q, h);
+    return whole_node || check_asset(m, q, h);
 }
 
 static void write_details(struct monitor_query *q, const struct health *h, struct json_out *j)
@@ -194,6 +201,7 @@ int healthz_accepts(struct monitor *m, struct monitor_query *q, struct json_out 
     if (m->listener->sock == NULL && !m->parts->remote)
         unwell(&h, 503, "CONNECTION", "clients are not accepted");
     (void)check_alive(m, &h);
+    if (check_names(q, &h) && h.status == 200) (void)check_asset(m, q, &h);
     return health_write(m, q, &h, j);
 }
 
@@ -217,6 +225,7 @@ int healthz_ready(struct monitor *m, struct monitor_query *q, struct json_out *j
 {
     struct health h = {.status = 200};
     check_ready(m, &h);
+    if (check_names(q, &h) && h.status == 200) (void)check_asset(m, q, &h);
     return health_write(m, q, &h, j);
 }
 

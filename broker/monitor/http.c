@@ -215,7 +215,7 @@ static struct text strip_base(const struct monitor *m, struct text path)
 /* ---- the debug port of an ocis service ---- */
 
 /* Answers in ocis' words and appends the reason, which a log at level error would not show. */
-static void debug_health(struct http_conn *c, monitor_endpoint ask)
+static void debug_health(struct http_conn *c, monitor_endpoint ask, struct text query)
 {
     const struct text failed = TEXT("Internal Server Error: ");
     struct monitor_query *q = check_alloc(sizeof *q);
@@ -224,10 +224,15 @@ static void debug_health(struct http_conn *c, monitor_endpoint ask)
     writer_put(&w, failed.at, failed.bytes);
     json_out_init(&j, &w, false);
     json_out_object(&j, NULL);
+    monitor_query_url(q, query);
     int status = ask(c->http->m, q, &j);
     json_out_object_end(&j);
-    conn_answer(c, status == 200 ? 200 : 500, "text/plain",
-                status == 200 ? TEXT("OK") : writer_all(&w));
+    if (q->bad) {
+        answer_plain(c, 400, "error decoding query");
+    } else {
+        conn_answer(c, status == 200 ? 200 : 500, "text/plain",
+                    status == 200 ? TEXT("OK") : writer_all(&w));
+    }
     writer_free(&w);
     free(q);
 }
@@ -244,12 +249,15 @@ static bool debug_authorized(const struct http_conn *c)
 
 /* Returns false if the request is left to the endpoint table. A kubelet kills a pod that fails
  * /healthz, so that path only asks whether clients are accepted, as in ocis. */
-static bool debug_answered(struct http_conn *c, struct text path, const struct monitor_row *row)
+static bool debug_answered(struct http_conn *c,
+                           struct text path,
+                           struct text query,
+                           const struct monitor_row *row)
 {
     if (text_equal(path, TEXT("/healthz"))) {
-        debug_health(c, healthz_accepts);
+        debug_health(c, healthz_accepts, query);
     } else if (text_equal(path, TEXT("/readyz"))) {
-        debug_health(c, healthz_ready);
+        debug_health(c, healthz_ready, query);
     } else if (row != NULL && row->debug == DEBUG_TOKEN && !debug_authorized(c)) {
         conn_answer(
             c, 401, "application/json; charset=utf-8",
@@ -279,7 +287,7 @@ static void conn_route(struct http_conn *c)
     struct text query = {c->url + url.field_data[UF_QUERY].off, url.field_data[UF_QUERY].len};
     struct monitor *m = c->http->m;
     const struct monitor_row *row = monitor_find(strip_base(m, path), false);
-    if (c->http->debug && debug_answered(c, path, row)) return;
+    if (c->http->debug && debug_answered(c, path, query, row)) return;
     if (row == NULL || (c->http->debug && !monitor_serves(m, row))) {
         answer_plain(c, 404, "404 page not found");
         return;

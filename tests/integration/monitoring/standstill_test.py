@@ -7,6 +7,7 @@ import signal
 import leaves
 import monitoring
 from monitoring import doctor, new_node
+from ocis_service import ocis_node
 from servers import Cluster, eventually, free_port
 
 
@@ -157,6 +158,19 @@ def test_a_probe_can_ask_for_the_leaf_remotes(env):
     assert leaf.get("/healthz?leaf-remotes-connected=maybe").status == 400
     leaves.start(env, "hub", leaves.listens(port))
     eventually(lambda: [leaf.get(probe).status for probe in probes] == [200, 200], 20)
+
+
+def test_the_probes_of_the_debug_port_obey_their_parameters(env):
+    env.only_gannet()
+    node = ocis_node(env).start().wait_jetstream()
+    monitoring.stream(node.client(), "S")
+    queries = ("account=$G&stream=S", "account=$G&stream=T", "account=$G&stream=S&consumer=C", "stream=S")
+    for path in ("/healthz", "/readyz"):
+        eventually(lambda path=path: node.get(path).status == 200)
+        assert [node.get(f"{path}?{query}").status for query in queries] == [200, 500, 500, 500]
+    front = ocis_node(env, "front", GANNET_HUB=f"127.0.0.1:{free_port()}").start()
+    values = ("false", "true", "maybe")
+    assert [front.get(f"/healthz?leaf-remotes-connected={value}").status for value in values] == [200, 500, 400]
 
 
 def test_only_the_leader_lists_streams_for_stream_leader_only(env):
