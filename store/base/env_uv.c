@@ -9,9 +9,8 @@
  * reads it.
  *
  * A worker thread takes jobs from its queue under a mutex, and puts them on its list of finished
- * ones; an eventfd wakes the loop, which hands them back. Everything else belongs to the loop.
- * With libuv's async handle, the woken loop would spin until the worker has left its system call,
- * often on the core that the worker needs for that. */
+ * ones; one async handle wakes the loop, which hands them back. Everything else belongs to the
+ * loop. */
 #include "store/base/env.h"
 
 #include <dirent.h>
@@ -22,7 +21,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -50,8 +48,7 @@ struct env_uv {
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t idle; /* active while defers or tasks are left: the poll then doesn't wait */
-    int finished_fd; /* An eventfd: a worker has finished jobs. */
-    uv_poll_t finished;
+    uv_async_t finished;
     struct list defers;
     struct mono now;
     bool now_known;
@@ -304,7 +301,7 @@ static void *worker_main(void *arg)
         bool wake = list_empty(&w->finished);
         list_push_back(&w->finished, n);
         pthread_mutex_unlock(&w->mutex); /* The loop may run at once, and needs the lock. */
-        if (wake) CHECK(eventfd_write(w->env->finished_fd, 1) == 0);
+        if (wake) uv_async_send(&w->env->finished);
     }
 }
 
@@ -367,12 +364,9 @@ static void uv_worker_free(struct env_worker *w)
 
 /* A done() may make and free workers, its own too: hence from the head again after one was freed.
  */
-static void jobs_finished(uv_poll_t *handle, int status, int events)
+static void jobs_finished(uv_async_t *handle)
 {
-    (void)status, (void)events;
     struct env_uv *u = handle->data;
-    eventfd_t wakes;
-    (void)eventfd_read(u->finished_fd, &wakes);
     struct list pending;
     list_init(&pending);
     list_splice(&pending, &u->workers);
@@ -640,16 +634,14 @@ struct env *env_uv_new(void)
     list_init(&u->defers);
     list_init(&u->timers_free);
     list_init(&u->workers);
-    u->finished_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int rc = u->finished_fd < 0 ? uv_translate_sys_error(errno) : uv_loop_init(&u->loop);
-    if (rc == 0) rc = uv_poll_init(&u->loop, &u->finished, u->finished_fd);
+    int rc = uv_loop_init(&u->loop);
     if (rc != 0)
         FATAL(EXIT_USAGE, "Cannot create the event loop: %s. Raise the limits of the process",
               uv_strerror(rc));
     uv_prepare_init(&u->loop, &u->prepare);
     uv_check_init(&u->loop, &u->check);
     uv_idle_init(&u->loop, &u->idle);
-    uv_poll_start(&u->finished, UV_READABLE, jobs_finished);
+    uv_async_init(&u->loop, &u->finished, jobs_finished);
     u->prepare.data = u->check.data = u->finished.data = u;
     uv_prepare_start(&u->prepare, before_poll);
     uv_check_start(&u->check, after_poll);
@@ -691,7 +683,6 @@ void env_uv_free(struct env *e)
         free(uv);
     int rc = uv_loop_close(&u->loop);
     CHECK(rc == 0);
-    close(u->finished_fd);
     free(u);
 }
 
