@@ -40,7 +40,7 @@ static void on_counted(void *ctx, const struct account *a)
 
 static bool on_full(void *ctx, node_id peer)
 {
-    const struct broker *b = ctx;
+    struct broker *b = ctx;
     return peers_full(&b->peers, peer);
 }
 
@@ -138,6 +138,7 @@ static void open_router(struct broker *b)
                                 .interest = peers_tell_interest,
                                 .relay = b->parts.cluster != NULL ? peers_relay : NULL,
                                 .stays = peers_stays,
+                                .full = peers_full,
                                 .ctx = &b->peers};
     b->router = router_new(&ro);
     b->ingress = (struct ingress){

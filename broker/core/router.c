@@ -29,7 +29,7 @@ struct router *router_new(const struct router_options *o)
     list_init(&r->accounts);
     list_init(&r->in_use);
     list_init(&r->due);
-    list_init(&r->waits);
+    receivers_init(r);
     r->due_defer.cb = router_due;
     return r;
 }
@@ -51,7 +51,7 @@ void router_free(struct router *r)
     if (r == NULL) return;
     CHECK(list_empty(&r->in_use));
     list_remove(&r->due_defer.node);
-    list_remove(&r->waits_defer.node);
+    receivers_free(r);
     LIST_DRAIN (struct account_router, ar, &r->accounts, in_router) {
         subject_cache_free(&ar->cache);
         subject_trie_free(&ar->trie);

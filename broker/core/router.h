@@ -97,6 +97,8 @@ struct router_options {
     void (*relay)(void *ctx, node_id peer, const struct message *m, bool plain, const struct text *queues, size_t count);
     /* Returns true if the message may not reach peers, so queue groups use a member here. May be NULL. */
     bool (*stays)(void *ctx, const struct message *m);
+    /* Returns true if so much is queued for the peer that JetStream must wait. May be NULL. */
+    bool (*full)(void *ctx, node_id peer);
     void *ctx;
 };
 struct router *router_new(const struct router_options *o);
@@ -269,8 +271,9 @@ struct receivers_wait {
     void (*ready)(struct receivers_wait *w);
 };
 
-/* Returns true if this node has such subscribers and none of them has room. A queue group that has
- * a member on another node is never full. */
+/* Returns true if this node has such subscribers and none of them has room. A queue group that also
+ * has a member on another node is never full. If only other nodes have subscribers, it returns true
+ * while the link to one of those nodes is full. */
 bool receivers_full(struct router *r, struct receivers who);
 /* Calls w->ready once, later, when they are no longer full. It does nothing if w already waits. */
 void receivers_wait(struct router *r, struct receivers_wait *w, struct receivers who);

@@ -1,4 +1,6 @@
 /* router_ask.c - finds the subscribers of a subject without sending them a message. */
+#include <stdlib.h>
+
 #include "broker/core/router_impl.h"
 
 static void look_for_member(struct router_member *member, size_t members, uint64_t holder)
@@ -169,9 +171,18 @@ struct sub *router_sub_with(struct router *r,
 /* ---- waiting for room ---- */
 
 #define NODES_MAX 16
+#define LINK_POLL_NS NS_PER_MS
+/* An account may still send this many messages over a link that has become full. Otherwise one
+ * account that fills the link again and again would keep all others waiting. */
+#define OVERDRAFT_MAX 4
 
-/* Returns true if this node has a subscriber, and sets *others if another node has one. */
-static bool is_here(struct router *r, struct receivers who, bool needs_room, bool *others)
+struct places {
+    bool here; /* This node has a subscriber. */
+    node_id peers[NODES_MAX];
+    size_t peer_count;
+};
+
+static struct places places_of(struct router *r, struct receivers who, bool needs_room)
 {
     struct router_node nodes[NODES_MAX];
     struct router_ask ask = {.any_queue = !who.bound,
@@ -180,19 +191,47 @@ static bool is_here(struct router *r, struct receivers who, bool needs_room, boo
                              .queue = who.queue,
                              .out = nodes,
                              .max = NODES_MAX};
-    bool here = false;
+    struct places found = {0};
     router_ask(r, who.account, who.subject, &ask);
     for (size_t i = 0; i < ask.count; i++) {
-        *(nodes[i].node == r->o.self ? &here : others) = true;
+        if (nodes[i].node == r->o.self) {
+            found.here = true;
+        } else {
+            found.peers[found.peer_count++] = nodes[i].node;
+        }
     }
-    return here;
+    return found;
+}
+
+static bool link_is_full(struct router *r, struct account_router *ar, node_id peer)
+{
+    if (r->o.full == NULL || !r->o.full(r->o.ctx, peer)) {
+        free(map_take_u64(&ar->overdrafts, peer));
+        return false;
+    }
+    unsigned *overdraft = map_get_u64(&ar->overdrafts, peer);
+    if (overdraft == NULL) {
+        overdraft = check_alloc(sizeof *overdraft);
+        map_put_u64(&ar->overdrafts, peer, overdraft);
+    }
+    if (*overdraft < OVERDRAFT_MAX) {
+        ++*overdraft;
+        return false;
+    }
+    if (!r->polls) env_timer_start(&r->waits_timer, LINK_POLL_NS);
+    r->polls = true;
+    return true;
 }
 
 bool receivers_full(struct router *r, struct receivers who)
 {
-    bool others = false;
-    if (is_here(r, who, true, &others) || (others && who.queue.bytes != 0)) return false;
-    return is_here(r, who, false, &others);
+    if (places_of(r, who, true).here) return false;
+    struct places all = places_of(r, who, false);
+    if (all.here) return all.peer_count == 0 || who.queue.bytes == 0;
+    for (size_t i = 0; i < all.peer_count; i++) {
+        if (link_is_full(r, who.account->router, all.peers[i])) return true;
+    }
+    return false;
 }
 
 static void check_waits(struct env_defer *d)
@@ -201,6 +240,8 @@ static void check_waits(struct env_defer *d)
     struct list rest;
     list_init(&rest);
     list_splice(&rest, &r->waits);
+    /* The first to continue may take all the room, so the waits take turns at being first. */
+    if (!list_empty(&rest)) list_push_back(&rest, list_pop_front(&rest));
     LIST_DRAIN (struct receivers_wait, w, &rest, node) {
         if (receivers_full(r, w->receivers)) {
             list_push_back(&r->waits, &w->node);
@@ -219,6 +260,31 @@ void receivers_wait(struct router *r, struct receivers_wait *w, struct receivers
 
 void receivers_drained(struct router *r)
 {
-    r->waits_defer.cb = check_waits;
     if (!list_empty(&r->waits)) env_defer(r->o.env, &r->waits_defer);
+}
+
+static void poll_links(struct env_timer *t)
+{
+    struct router *r = CONTAINER_OF(t, struct router, waits_timer);
+    r->polls = false;
+    receivers_drained(r);
+}
+
+void receivers_init(struct router *r)
+{
+    list_init(&r->waits);
+    r->waits_defer.cb = check_waits;
+    env_timer_init(r->o.env, &r->waits_timer, poll_links);
+}
+
+void receivers_free(struct router *r)
+{
+    list_remove(&r->waits_defer.node);
+    if (r->o.full != NULL) env_timer_stop(&r->waits_timer);
+    LIST_FOREACH (struct account_router, ar, &r->accounts, in_router) {
+        void *overdraft = NULL;
+        for (size_t at = 0; (overdraft = map_next(&ar->overdrafts, &at)) != NULL;)
+            free(overdraft);
+        map_free(&ar->overdrafts);
+    }
 }

@@ -14,7 +14,8 @@ struct account_router {
     struct subject_trie trie;
     struct subject_cache cache;
     struct watch_index watches;
-    size_t passers; /* subscriptions that pass messages on */
+    struct map overdrafts; /* By node id: the messages that it has added to a full link. */
+    size_t passers;        /* subscriptions that pass messages on */
     uint64_t match_count, fanout_sum, fanout_max;
 };
 struct router {
@@ -28,6 +29,8 @@ struct router {
     struct env_defer due_defer;
     struct list waits; /* struct receivers_wait */
     struct env_defer waits_defer;
+    struct env_timer waits_timer; /* Checks the waits again while a peer's link is full. */
+    bool polls;                   /* That timer is running. */
     uint64_t random;
     void (*changed)(void *ctx, struct account *a, struct text subject);
     void *changed_ctx;
@@ -45,3 +48,6 @@ struct router {
 /* Returns what a subject reaches. The result stays valid until router_leave. */
 struct matches *router_enter(struct router *r, struct account_router *ar, struct text subject);
 void router_leave(struct router *r, struct matches *m);
+/* These start and end router_ask.c's part of a router. */
+void receivers_init(struct router *r);
+void receivers_free(struct router *r);

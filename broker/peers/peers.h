@@ -48,8 +48,6 @@ void peers_report_counts(struct peers *p);
 void peers_tell_row(void *peers, const struct interest_row *row);
 /* Withdraws this node's engine from the nodes without JetStream, before a stop. */
 void peers_withdraw_engine(struct peers *p);
-/* Returns true if so much waits for the peer that publishers to it must wait too. */
-bool peers_full(const struct peers *p, node_id peer);
 
 /* The callbacks of struct router_options. */
 void peers_tell_interest(void *peers,
@@ -64,3 +62,5 @@ void peers_relay(void *peers,
                  const struct text *queues,
                  size_t count);
 bool peers_stays(void *peers, const struct message *m);
+/* Returns true if so much waits for the peer that publishers to it must wait too. */
+bool peers_full(void *peers, node_id peer);

@@ -47,8 +47,9 @@ static struct sender *rights_read(struct text name)
 
 /* ---- out ---- */
 
-bool peers_full(const struct peers *p, node_id peer)
+bool peers_full(void *peers, node_id peer)
 {
+    const struct peers *p = peers;
     return cluster_queued(p->cluster, peer, CLUSTER_DATA) > RELAYED_BYTES;
 }
 
