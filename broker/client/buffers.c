@@ -27,7 +27,7 @@ struct buffer_pool {
 };
 
 /* One connection alone must be able to reach max_pending. */
-static uint64_t budget_of(const struct listener *l)
+uint64_t buffers_budget(const struct listener *l)
 {
     const struct broker_options *o = l->o.broker;
     return 2 * (o->memory_budget > o->max_pending ? o->memory_budget : o->max_pending);
@@ -35,7 +35,7 @@ static uint64_t budget_of(const struct listener *l)
 
 static bool exceeds(const struct listener *l, uint64_t bytes, enum use use)
 {
-    uint64_t budget = budget_of(l);
+    uint64_t budget = buffers_budget(l);
     return bytes > (budget > l->buffers.bytes ? budget - l->buffers.bytes : 0) * (uint64_t)use;
 }
 
@@ -180,7 +180,7 @@ static void evict(struct conn *c)
              "%s - cid:%llu - Slow Consumer Detected: it holds %llu bytes, and its account is over "
              "its share of the %llu bytes for connections",
              c->address, (unsigned long long)c->cid, (unsigned long long)held_by(c),
-             (unsigned long long)budget_of(c->listener));
+             (unsigned long long)buffers_budget(c->listener));
     conn_end(c, PROTO_NONE, CLOSE_SLOW_PENDING);
 }
 
@@ -246,7 +246,7 @@ void buffers_enforce(struct conn *c)
 size_t buffers_read_bytes(struct conn *c)
 {
     buffers_join(c);
-    bool much = c->buffers.pool->input_bytes > budget_of(c->listener) / INPUT_PARTS;
+    bool much = c->buffers.pool->input_bytes > buffers_budget(c->listener) / INPUT_PARTS;
     return much || is_above(c, USE_TIGHT) ? SMALL_READ_BYTES : SIZE_MAX;
 }
 
@@ -259,7 +259,7 @@ bool buffers_may_read_ahead(struct conn *c)
 /* Subscriptions last, so they have a limit of their own, and do not slow the account's messages. */
 bool buffers_may_subscribe(const struct conn *c)
 {
-    return router_account_bytes(c->account) < budget_of(c->listener);
+    return router_account_bytes(c->account) < buffers_budget(c->listener);
 }
 
 /* One message is admitted whatever its size, so that an account never waits for itself. But while
@@ -269,7 +269,7 @@ static bool large_fits(const struct conn *c, size_t bytes)
     if (c->listener->hold && shares_holds_account(c)) return false;
     const struct buffer_pool *pool = c->buffers.pool;
     uint64_t others = pool->large_bytes - (c->buffers.large ? c->buffers.input_bytes : 0);
-    return others == 0 || (others + bytes <= budget_of(c->listener) / LARGE_PARTS &&
+    return others == 0 || (others + bytes <= buffers_budget(c->listener) / LARGE_PARTS &&
                            !exceeds(c->listener, pool->meter.bytes + bytes, USE_CROWDED));
 }
 

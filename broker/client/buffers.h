@@ -65,6 +65,8 @@ size_t buffers_read_bytes(struct conn *c);
 bool buffers_may_read_ahead(struct conn *c);
 /* Returns false if the subscriptions of the connection's account take as much as the budget. */
 bool buffers_may_subscribe(const struct conn *c);
+/* Returns the size of the budget. */
+uint64_t buffers_budget(const struct listener *l);
 /* Returns true if the connection may allocate that much for a message. Otherwise it pauses the
  * connection, and calls conn_continue_large when the memory is free. */
 bool buffers_admit_large(struct conn *c, size_t bytes);

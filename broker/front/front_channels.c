@@ -104,6 +104,13 @@ static void on_resumed(struct sock *s)
 
 /* ---- subscriptions ---- */
 
+static void count_memory(const struct front_channels *all)
+{
+    size_t channel_bytes =
+        sizeof(struct front_channel) + sizeof(struct conn) + sizeof(struct sender);
+    leaf_link_count_memory(all->link, all->subs.bytes + all->by_id.count * channel_bytes);
+}
+
 static void sub_free(struct front_channel *c, struct conn_sub *s)
 {
     subject_trie_remove(&c->all->subs, &s->sub);
@@ -125,16 +132,19 @@ bool front_channels_sub(struct front_channels *all, struct reader *r)
     /* The front closes a client that exceeds the limit, as soon as it has heard of that. */
     uint64_t most = conn_limit(UINT32_MAX, link->identity.max_subs, link->account->max_subs);
     if (c->conn->sub_count >= most || map_get(&c->conn->by_sid, sid) != NULL) return true;
-    struct conn_sub *s = check_alloc(sizeof *s + sid.bytes + subject.bytes + queue.bytes);
+    size_t bytes = sizeof(struct conn_sub) + sid.bytes + subject.bytes + queue.bytes;
+    struct conn_sub *s = check_alloc(bytes);
     char *at = s->bytes;
     s->sid = text_copy_to(&at, sid);
     s->sub = (struct sub){.account = link->account, .conn = c->conn, .owner = c};
+    s->sub.bytes = (uint32_t)bytes;
     s->sub.subject = text_copy_to(&at, subject);
     s->sub.queue = text_copy_to(&at, queue);
     subject_trie_add(&all->subs, subject_trie_bag(&all->subs, subject, queue), &s->sub);
     map_put(&c->conn->by_sid, s);
     list_push_back(&c->conn->subs, &s->sub.in_conn);
     c->conn->sub_count++;
+    count_memory(all);
     return true;
 }
 
@@ -145,6 +155,7 @@ bool front_channels_unsub(struct front_channels *all, struct reader *r)
     if (r->bad || c == NULL) return false;
     struct conn_sub *s = map_get(&c->conn->by_sid, sid);
     if (s != NULL) sub_free(c, s);
+    count_memory(all);
     return true;
 }
 
@@ -230,6 +241,7 @@ bool front_channels_open(struct front_channels *all, struct reader *r)
     list_push_back(&all->list, &c->node);
     map_put_u64(&all->by_id, id, c);
     all->link->clients = all->by_id.count;
+    count_memory(all);
     return true;
 }
 
@@ -257,6 +269,7 @@ void front_channels_close(struct front_channel *c)
     list_remove(&c->node);
     list_remove(&c->in_ready);
     free(c);
+    count_memory(all);
 }
 
 void front_channels_init(struct front_channels *all, bool credit)

@@ -55,6 +55,7 @@ struct leaf_account {
     struct mono last_opened; /* Of the newest path, which may have ended. */
     size_t hub_paths;        /* The number of paths with to_hub. */
     struct subject_trie trie;
+    uint64_t extension_bytes; /* The sum of leaf_link.extension_bytes. */
     struct subject_cache cache;
     struct matches *matches; /* For a subject that is not cached. */
     /* Interest to announce (leaf_announce.c). */

@@ -70,6 +70,7 @@ static void on_ended(struct conn *c)
     struct leaf_link *link = c->link;
     struct leaf_stats *stats = &link->leaf->stats;
     if (link->state == LEAF_DOWN) return;
+    leaf_link_count_memory(link, 0);
     link->state = LEAF_DOWN;
     if (c->reason != CLOSE_SHUTDOWN && (link->dialled || link->was_up))
         explain(link, end_reason(link));
@@ -239,9 +240,29 @@ void leaf_link_check_subs(struct leaf_link *link)
         leaf_link_end(link, CLOSE_LINK_REFUSED, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
 }
 
+/* A link has no way to announce a refused subscription again, so it ends and is dialled again. */
+static void check_memory(struct leaf_link *link, const struct leaf_account *la)
+{
+    if (!link->dialled &&
+        la->trie.bytes + la->extension_bytes > buffers_budget(link->conn->listener))
+        leaf_link_end(link, CLOSE_LINK_REFUSED, proto_error_text(PROTO_MAX_SUBSCRIPTIONS));
+}
+
+void leaf_link_count_memory(struct leaf_link *link, uint64_t bytes)
+{
+    if (bytes == link->extension_bytes || link->state == LEAF_DOWN) return;
+    struct leaf_account *la = leaf_account_of(link->leaf, link->conn->account);
+    bool grows = bytes > link->extension_bytes;
+    la->extension_bytes = la->extension_bytes - link->extension_bytes + bytes;
+    link->extension_bytes = bytes;
+    if (grows) check_memory(link, la);
+}
+
 static void op_interest(struct leaf_link *link, const struct parser_op *op)
 {
     struct leaf_path *p = link->path;
+    const struct leaf_account *la = p->account;
+    uint64_t before_bytes = la->trie.bytes;
     char room[LEAF_ACK_BYTES];
     scheduler_count(link->leaf->env, INTEREST_WORK);
     if (!subject_valid(op->subject) || (op->queue.bytes != 0 && !subject_valid_word(op->queue))) {
@@ -256,6 +277,7 @@ static void op_interest(struct leaf_link *link, const struct parser_op *op)
     subject = leaf_rules_ack_filter(link, op->subject, room);
     if (subject.bytes != 0) leaf_path_interest(p, subject, op->queue, (uint32_t)op->max);
     leaf_link_check_subs(link);
+    if (la->trie.bytes > before_bytes) check_memory(link, la);
 }
 
 static bool says(struct text line, struct text words)

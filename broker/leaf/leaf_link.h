@@ -66,6 +66,7 @@ struct leaf_link {
     bool no_inboxes;  /* It hears of no plain subscription under LEAF_INBOX. Set it in standby. */
     bool holds;       /* Deliveries name the other side as their holder. Set it in standby. */
     uint64_t clients; /* Clients of a front. Each may have as many subscriptions as the login. */
+    uint64_t extension_bytes; /* See leaf_link_count_memory. */
 
     /* The other side, as its INFO or CONNECT describes it. Texts are "" if it left them out. */
     char *id, *name, *cluster, *domain, *account;
@@ -142,6 +143,9 @@ void leaf_link_activate(struct leaf_link *link);
 void leaf_announce_inboxes(struct leaf_link *link);
 /* Ends an accepted link that has more subscriptions than its login or account allows. */
 void leaf_link_check_subs(struct leaf_link *link);
+/* Sets the memory that the extension holds for the clients and subscriptions behind an accepted
+ * link. Ends the link if that grows, and the account's links then take too much. */
+void leaf_link_count_memory(struct leaf_link *link, uint64_t bytes);
 /* Ends the link. `why` is logged and sent as -ERR. A dialled link is dialled again. */
 void leaf_link_end(struct leaf_link *link, enum close_reason reason, const char *why);
 

@@ -6,6 +6,7 @@
 #include "store/base/bug.h"
 
 #define SUB_WORK 4
+#define ANNOUNCED_BYTES 320 /* The entries for a subject in leaf_announce.c. */
 
 static struct text sub_key(const void *value)
 {
@@ -127,7 +128,8 @@ static struct leaf_sub *sub_new(struct leaf_path *p, struct text key, size_t sub
     s->sub = (struct sub){.account = p->account->account,
                           .subject = {.at = s->bytes, .bytes = subject_bytes},
                           .kind = SUB_INTERNAL,
-                          .owner = p};
+                          .owner = p,
+                          .bytes = (uint32_t)(sizeof *s + 2 * key.bytes + ANNOUNCED_BYTES)};
     if (key.bytes > subject_bytes)
         s->sub.queue = (struct text){s->bytes + subject_bytes + 1, key.bytes - subject_bytes - 1};
     struct subject_trie *trie = &p->account->trie;

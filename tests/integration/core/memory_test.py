@@ -10,14 +10,17 @@ from pathlib import Path
 import pytest
 
 import backups
+import fronts
+import leaves
 import natsraw
 from js_helpers import SECOND, consumer, info, make, sequences
-from servers import eventually
+from servers import eventually, free_port
 
 MIB = 2**20
 BUDGET = 16 * MIB  # Twice the larger of memory_budget and max_pending is for connections.
 CONFIG = backups.ACCOUNTS + 'max_pending: 16MB\nwrite_deadline: "120s"\njetstream { memory_budget: 16MB }'
 COUNT, SIZE = 300, 100_000  # About twice max_pending.
+FAR = "2200-01-01T00:00:00Z"
 
 
 @pytest.fixture(autouse=True)
@@ -277,3 +280,64 @@ def test_stalled_senders_make_way_for_a_large_message(env):
     with pytest.raises(natsraw.Closed):
         for client in clients:
             client.wait(lambda: False, 30, "end")
+
+
+def test_a_link_that_announces_too_much_is_closed(env):
+    port = free_port()
+    [node] = start(env, config=CONFIG + "\n" + leaves.listens(port))
+    other = leaves.RawLeaf(port, user="b", **{"pass": "b"})
+    for _ in range(2):  # The memory of a closed link is free again.
+        link, count = leaves.RawLeaf(port, user="a", **{"pass": "a"}), 0
+        while link.flush():
+            assert count < 300
+            link.send("".join(f"LS+ {count + i}{'.a' * 1000}\r\n" for i in range(10)))
+            count += 10
+        assert count > 50
+        link.close()
+        eventually(lambda: len(leaves.links(node)) == 1, 30)
+    node.wait_log("closed: maximum subscriptions exceeded")
+    other.send("LS+ news\r\n")
+    assert other.flush()
+    other.close()
+    make(backups.login(node))
+
+
+def test_a_front_whose_clients_subscribe_too_much_is_closed(env):
+    port = free_port()
+    [node] = start(env, config=CONFIG + "\n" + leaves.listens(port))
+    config = fronts.front_config([f"a:a@127.0.0.1:{port}"], "jetstream { enabled: false, memory_budget: 64MB }")
+    front = env.server(name="front", start=False).configure(config).start()
+    fronts.wait_served(front)
+    client = front.client()
+    client.send("".join(f"SUB a {number}{'x' * 4000}\r\n" for number in range(10000)).encode())
+    node.wait_log("closed: maximum subscriptions exceeded", 60)
+    client.close()
+    eventually(lambda: make(front.client()), 60)
+
+
+def test_stalled_clients_of_a_node_without_jetstream_leave_its_route_up(env):
+    config = env.file("memory.conf", CONFIG.replace("jetstream { ", "jetstream { enabled: false, "))
+    node = env.server("-c", env.file("engine.conf", CONFIG), start=False).monitored().join([])
+    plain = env.server("-c", config, name="plain", jetstream=False, start=False).monitored().join([node])
+    admin = filled(node.start())
+    other = backups.login(plain.start(), "b")
+    make(other)
+    backups.fill(admin, "s.a", COUNT, SIZE)
+    clients = [stalled(plain) for _ in range(20)]
+    for number, client in enumerate(clients):
+        client.sub(f"to.{number}")
+        client.api("INFO", timeout=30)
+    for number in range(len(clients)):
+        consumer(admin, "S", f"c{number}", deliver_subject=f"to.{number}", ack_wait=backups.HOUR_NS, pause_until=FAR)
+    for number in range(len(clients)):
+        admin.pub(f"$JS.API.CONSUMER.PAUSE.S.c{number}", "{}", "unheard")
+    queued = [0]
+
+    def many_closed():
+        other.js_pub("s.a", timeout=30)
+        queued.extend(route["pending_size"] for route in node.json("/routez")["routes"])
+        return plain.json("/varz")["slow_consumers"] >= len(clients) // 2
+
+    eventually(many_closed, 60)
+    assert max(queued) < 3 * MIB and "PEER-LOST" not in node.log()
+    assert info(admin, "S", "c0")["ack_floor"]["stream_seq"] == 0
