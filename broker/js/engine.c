@@ -12,6 +12,7 @@
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/api/reply_rescue.h"
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/peer_consumers.h"
@@ -181,6 +182,7 @@ static struct js_stream *stream_open(struct engine *e, struct stream *s)
     s->engine = js;
     if (js->account->engine == NULL) engine_accounts_open_one(e, js->account);
     stream_subscribe(js);
+    asset_memory_count(e, js->account->engine, &js->asset_bytes, asset_memory_of_stream(&s->config));
     return js;
 }
 
@@ -196,6 +198,7 @@ static void stream_close(struct js_stream *js)
     LIST_FOREACH_SAFE (struct js_consumer, consumer, &js->consumers, in_stream) {
         engine_consumer_end(consumer);
     }
+    asset_memory_count(js->engine, js->account->engine, &js->asset_bytes, 0);
     js->stream->engine = NULL;
     js->stream = NULL;
     list_remove(&js->node);
@@ -226,6 +229,7 @@ static void on_stream_updated(void *ctx, struct stream *s)
     if (s->config.retention != RETENTION_LIMITS) local_consumer_end_all(js);
     stream_unsubscribe(js);
     stream_subscribe(js);
+    asset_memory_count(e, js->account->engine, &js->asset_bytes, asset_memory_of_stream(&s->config));
     copy_changed(e, s);
     e->expiry_dirty = true;
     engine_stream_dirty(js);
@@ -497,6 +501,7 @@ struct engine *engine_new(const struct engine_options *o)
     copy_init(e);
     reply_note_init(e);
     disk_room_init(e);
+    asset_memory_init(e);
     advisory_cluster_init(e);
     return e;
 }

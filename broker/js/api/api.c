@@ -9,6 +9,7 @@
 #include "broker/js/api/advisory_cluster.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
@@ -111,6 +112,7 @@ void api_release(struct api_call *c)
     front_request_release(c->request);
     js_info_subjects_free(&c->keep.subjects);
     if (c->engine->started) engine_read_end(&c->read); /* else its account may be gone */
+    asset_memory_count(c->engine, c->account, &c->asset_bytes, 0);
     arena_free(&c->json);
     writer_free(&c->client);
     permissions_free(c->rights);

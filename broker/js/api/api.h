@@ -70,6 +70,7 @@ struct api_call {
     struct writer client;             /* its sender, for advisories; empty: not asked for */
     struct sender *from;              /* It has a reference; NULL: a peer asks for a client. */
     struct permissions *rights;       /* With API_RIGHTS; NULL allows every subject. */
+    uint64_t asset_bytes;             /* Reserved until its command is applied (asset_memory.h). */
     struct text tokens[API_TOKENS_MAX];
     struct stream *stream; /* of this moment: only in the handler */
     struct consumer *consumer;

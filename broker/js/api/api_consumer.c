@@ -11,6 +11,7 @@
 #include "broker/js/api/pedantic.h"
 #include "broker/js/api/sourcing.h"
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/peer_messages.h"
@@ -261,6 +262,14 @@ static int64_t consumers_max(const struct api_call *c)
     return max <= 0 || (own > 0 && own < max) ? own : max;
 }
 
+static bool fits_memory(struct api_call *c, const struct consumer_config *config)
+{
+    const struct consumer *is = api_find_consumer(c->engine, c->account, c->tokens[0], config->name);
+    const struct js_consumer *jc = is != NULL ? is->engine : NULL;
+    return asset_memory_reserve(c->account, &c->asset_bytes, jc != NULL ? jc->asset_bytes : 0,
+                                asset_memory_of_consumer(config));
+}
+
 static int
 consumer_create(struct api_call *c, const struct consumer_body *b, struct consumer_config *config)
 {
@@ -280,6 +289,7 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
             return JS_MAXIMUM_CONSUMERS_LIMIT;
         local = local_consumer_wanted(c->stream, config, c->keep.name[0] == '\0');
     }
+    if (!fits_memory(c, config)) return JS_MEMORY_RESOURCES_EXCEEDED;
     if (local)
         return consumer_local_prepared(c, config) ? consumer_create_local(c, action, config) : 0;
     struct consumer_needs needs = consumer_needs_config(config, existing);

@@ -6,6 +6,7 @@
 #include "broker/js/api/js_info.h"
 #include "broker/js/api/pedantic.h"
 #include "broker/js/api/stream_request.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
@@ -141,6 +142,10 @@ stream_put_parsed(struct api_call *c, enum command_type type, struct stream_conf
         /* Sparse updates are common: no number of replicas means the one it has, not one. */
         if (!has_replicas) config->num_replicas = s->config.num_replicas;
     }
+    const struct js_stream *js = s != NULL ? s->engine : NULL;
+    if (!asset_memory_reserve(c->account, &c->asset_bytes, js != NULL ? js->asset_bytes : 0,
+                              asset_memory_of_stream(config)))
+        return JS_MEMORY_RESOURCES_EXCEEDED;
     return stream_propose(c, type, config, pedantic);
 }
 

@@ -27,10 +27,11 @@
 #include "broker/js/codec/restore_input.h"
 #include "broker/js/codec/restore_sources.h"
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/disk_room.h"
-#include "broker/js/common/engine_read.h"
 #include "broker/js/common/republish_right.h"
 #include "broker/js/common/runtime.h"
+#include "broker/js/stream/restore_unfinished.h"
 #include "broker/js/stream/new_subjects.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/backup.h"
@@ -39,7 +40,6 @@
 #define SILENT_NS (5 * NS_PER_S)
 #define QUEUED_BYTES_MAX (LIMIT_PAYLOAD_BYTES + MIB(2))
 #define SILENT_SYSTEM_NS (30 * NS_PER_S) /* `gannet restore` may read from slow storage. */
-#define ORPHAN_NS (8 * NS_PER_S)         /* A node reports on each of its restores once a second. */
 #define RETRY_NS (5 * NS_PER_MS)
 #define FLIGHTS_MAX 8
 #define FLIGHT_BYTES_MAX MIB(4) /* Of all restores of this node. */
@@ -63,6 +63,7 @@ struct restore {
     uint64_t consumer_bytes; /* The same for the consumers that it has created. */
     uint64_t memory_bytes_max;
     uint64_t charged_bytes; /* Counted in the memory budget. */
+    uint64_t asset_bytes;   /* Reserved for the next piece (asset_memory.h). */
     struct env_job job; /* Runs restore_input_next on the worker. */
     enum { JOB_NONE, JOB_RUNNING, JOB_DONE } job_state;
     struct text records; /* What restore_input_next gave, */
@@ -90,6 +91,7 @@ struct restore_flight {
     bool finish;
     bool last; /* Of its chunk's pieces. */
     size_t bytes;
+    uint64_t asset_bytes; /* Reserved for its consumers, or for the stream's config. */
     struct text reply; /* Stored after the struct. */
 };
 
@@ -111,6 +113,7 @@ static void restore_release(struct restore *r)
     }
     list_remove(&r->node);
     restore_set_charge(r, 0);
+    asset_memory_count(r->engine, r->account, &r->asset_bytes, 0);
     if (r->engine->started) advisory_transfer(r->engine, &r->advisory);
     arena_free(&r->arena);
     restore_input_close(&r->input);
@@ -132,33 +135,11 @@ static void restore_stop(struct restore *r)
     r->stopped = true;
 }
 
-/* Proposes RESTORE_ABORT, or RESTORE_RECORDS without any records. */
-static void propose_step(struct engine *e, enum restore_step step, uint32_t stream)
-{
-    struct command_restore c = {
-        .step = (uint8_t)step, .stream = stream, .level = LEVEL_RESTORE_AS_STORED};
-    entry_put_restore(propose_open(e->o.group, 64), &c);
-    propose_close(e->o.group, NULL);
-}
-
-/* The sender gets its error before the deletion is applied, so its next request waits for that. */
-static void delete_unfinished(struct engine *e, uint32_t stream, const struct sender *from)
-{
-    engine_read_note_write(e, from);
-    if (restore_rules_as_stored(e->o.state)) {
-        propose_step(e, RESTORE_ABORT, stream);
-        return;
-    }
-    struct command_stream_delete d = {.stream = stream};
-    entry_put_stream_delete(propose_open(e->o.group, 64), &d);
-    propose_close(e->o.group, NULL);
-}
-
 static void restore_abort(struct restore *r)
 {
     if (r->stopped) return;
     restore_stop(r);
-    delete_unfinished(r->engine, r->stream, r->from);
+    restore_unfinished_delete(r->engine, r->stream, r->from);
 }
 
 static void restore_await_chunk(struct restore *r)
@@ -201,34 +182,14 @@ static bool runs_here(struct engine *e, uint32_t stream)
     return false;
 }
 
-static bool orphaned(struct engine *e, const struct stream *s, int64_t now_ns)
-{
-    int64_t since_ns = backup_restore_idle_since(s);
-    if (since_ns == INT64_MAX || runs_here(e, s->id)) return false;
-    if (!engine_clustered(e) && since_ns < e->led_since_ns) return true;
-    /* No node could report while there was no leader. */
-    return env_mono(e->o.env).ns - e->leads_since.ns > ORPHAN_NS &&
-           now_ns - state_moved_on(e->o.state, since_ns) > (int64_t)ORPHAN_NS;
-}
-
 void restore_tick(struct engine *e)
 {
     if (!restore_rules_as_stored(e->o.state)) return;
     LIST_FOREACH (const struct restore, r, &e->restores, node) {
         if (r->stopped || e->leader == 0) continue;
-        if (engine_clustered(e)) propose_step(e, RESTORE_RECORDS, r->stream);
+        if (engine_clustered(e)) restore_unfinished_report(e, r->stream);
     }
-    if (!e->leads) return;
-    LIST_FOREACH (struct js_stream, stream, &e->streams, node) {
-        const struct stream *s = stream->stream;
-        /* A report may be waiting for a slow disk, so only the time of the applied entries counts.
-         * A step for no stream advances that time in an idle cluster. */
-        if (orphaned(e, s, state_now(e->o.state).ns)) {
-            propose_step(e, RESTORE_ABORT, s->id);
-        } else if (orphaned(e, s, engine_now(e))) {
-            propose_step(e, RESTORE_RECORDS, 0);
-        }
-    }
+    restore_unfinished_sweep(e, runs_here);
 }
 
 /* ---- answers ---- */
@@ -272,6 +233,7 @@ static void restore_done(struct proposal *p, const void *result)
     } else if (e->started && f->last) {
         engine_reply(r->engine, r->chunks.account, to, TEXT(""));
     }
+    asset_memory_count(e, r->account, &f->asset_bytes, 0);
     r->flights--;
     r->flight_bytes -= f->bytes;
     if (e->started && !r->stopped) restore_await_chunk(r);
@@ -292,6 +254,8 @@ restore_propose(struct restore *r, struct text reply, const struct command_resto
     char *at = (char *)(f + 1);
     f->reply = text_copy_to(&at, reply);
     f->bytes = c->records.bytes;
+    f->asset_bytes = r->asset_bytes;
+    r->asset_bytes = 0;
     r->flight_bytes += f->bytes;
     r->finishing = f->finish;
     r->flights++;
@@ -353,6 +317,13 @@ static bool node_is_busy(struct engine *e)
     return bytes > FLIGHT_BYTES_MAX;
 }
 
+/* Adds to the next piece's reservation. An operator's restore is not limited. */
+static bool reserve_asset(struct restore *r, uint64_t before, uint64_t after)
+{
+    return r->system ||
+           asset_memory_reserve(r->account, &r->asset_bytes, before, r->asset_bytes + after);
+}
+
 /* ---- chunks ---- */
 
 static void restore_finish(struct restore *r, struct text reply)
@@ -366,6 +337,12 @@ static void restore_finish(struct restore *r, struct text reply)
     }
     if (!r->input.ended) {
         restore_refuse(r, reply, "the backup isn't complete");
+        return;
+    }
+    const struct stream *s = state_stream_by_id(r->engine->o.state, r->stream);
+    const struct js_stream *js = s != NULL ? s->engine : NULL;
+    if (js != NULL && !reserve_asset(r, js->asset_bytes, asset_memory_of_stream(&r->config))) {
+        restore_refuse(r, reply, ARCHIVE_NO_MEMORY);
         return;
     }
     json_out_new(&j);
@@ -416,14 +393,14 @@ static bool piece_fits_disk(struct restore *r)
 /* A backup must not be a way around the checks of a create request. */
 static const char *consumer_refusal(void *restore, const struct consumer *c)
 {
-    const struct restore *r = restore;
+    struct restore *r = restore;
     const struct engine *e = r->engine;
     if (c->config.dead_letter.bytes != 0 && !permissions_publish(r->rights, c->config.dead_letter))
         return "a consumer has a gannet.dead_letter subject that the user may not publish to";
     if (denied_store(e->o.router, r->account->account, r->rights, e->o.domain,
                      c->config.deliver_subject))
         return "a consumer delivers to a stream's subject that the user may not publish to";
-    return NULL;
+    return reserve_asset(r, 0, asset_memory_of_consumer(&c->config)) ? NULL : ARCHIVE_NO_MEMORY;
 }
 
 /* Proposes the next piece of a chunk. Returns true if that was its last. */
@@ -438,7 +415,7 @@ static bool restore_piece(struct restore *r, struct restore_chunk *chunk)
     chunk->added = true;
     if (!next_records(r)) return false;
     if (r->why == NULL && !piece_fits_disk(r)) r->why = "no disk space left";
-    if (r->why == NULL && r->rights != NULL)
+    if (r->why == NULL && (r->rights != NULL || !r->system))
         r->why = archive_check_consumers(r->records, consumer_refusal, r);
     if (r->why != NULL) {
         restore_refuse(r, chunk->reply, r->why);
@@ -610,7 +587,7 @@ static int restore_begun(struct api_call *c, const struct apply_result *res)
     stop_replaced(c->engine, 0);
     if (c->account->restores < JS_TRANSFERS_MAX) return restore_open(c, res->stream);
     /* Other requests took the free places while this one was proposed. */
-    delete_unfinished(c->engine, res->stream->id, c->from);
+    restore_unfinished_delete(c->engine, res->stream->id, c->from);
     return JS_INSUFFICIENT_RESOURCES;
 }
 
@@ -656,6 +633,9 @@ int api_stream_restore(struct api_call *c)
     if (code == 0 && b.account.bytes == 0 &&
         republish_right_denied(c->account, c->from, &config, NULL))
         code = api_refuse(c, JS_STREAM_INVALID_CONFIG, REPUBLISH_RIGHT_DENIED);
+    if (code == 0 && b.account.bytes == 0 &&
+        !asset_memory_reserve(c->account, &c->asset_bytes, 0, asset_memory_of_stream(&config)))
+        code = JS_MEMORY_RESOURCES_EXCEEDED;
     const struct stream *s = state_stream(c->engine->o.state, command.account, c->tokens[0]);
     /* An unfinished stream is continued if it can be. Otherwise the restore starts over. */
     bool resumes = b.resume != 0 && s != NULL && s->created_ns == b.resume &&

@@ -58,6 +58,7 @@ struct js_account {
     struct list later_reads;      /* struct js_read whose round is over */
     struct list_node reading;     /* in engine.readers: there are some */
     uint64_t read_bytes;          /* of requests that aren't done with */
+    uint64_t asset_bytes;         /* The memory of its streams and consumers (asset_memory.h). */
     struct js_turns alone[JS_ALONE_KINDS];
     struct js_atomics atomics;
 };
@@ -92,6 +93,7 @@ struct js_stream {
     struct stream *stream; /* NULL: deleted */
     struct account *account;
     uint32_t refs;
+    uint64_t asset_bytes; /* Its part of js_account.asset_bytes. */
     struct list_node node, dirty;
     struct sub *subjects; /* Followed by their own copy of the subjects. */
     size_t subject_count;
@@ -242,6 +244,7 @@ struct js_consumer {
     struct consumer *consumer; /* NULL: deleted */
     struct js_stream *stream;
     uint32_t refs;
+    uint64_t asset_bytes; /* Its part of js_account.asset_bytes. */
     struct list_node in_engine, in_stream, dirty, in_acks;
     struct text ack_head; /* $JS.ACK.<stream>.<consumer>. */
     struct store_cursor cursor;
@@ -321,6 +324,7 @@ struct engine {
     /* The state of single modules. Each defines its struct, and allocates it from `parts`, which
      * lives until the last reference is dropped. */
     struct arena parts;
+    struct asset_memory *assets;
     struct clockwork *expiry;
     struct deliver_ahead *ahead;
     struct engine_read_rounds *reading;

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/clockwork.h"
@@ -31,6 +32,11 @@ static struct text consumer_ack_head(const struct js_stream *js, const struct co
     return text_of(check_strdup(head));
 }
 
+static void count_memory(struct js_consumer *jc, uint64_t bytes)
+{
+    asset_memory_count(jc->engine, jc->stream->account->engine, &jc->asset_bytes, bytes);
+}
+
 struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
 {
     struct js_stream *js = c->stream->engine;
@@ -57,6 +63,7 @@ struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
     list_push_back(&e->consumers, &jc->in_engine);
     list_push_back(&js->consumers, &jc->in_stream);
     c->engine = jc;
+    count_memory(jc, asset_memory_of_consumer(&c->config));
     if (jc->push) push_open(jc);
     clockwork_idle_arm(jc);
     if (engine_decides(jc)) redeliver_reset(jc);
@@ -66,6 +73,7 @@ struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
 
 void engine_consumer_changed(struct js_consumer *jc)
 {
+    count_memory(jc, asset_memory_of_consumer(&jc->consumer->config));
     if (jc->push) push_reopen(jc); /* No update turns a push consumer into a pull one, or back. */
     /* What is picked may not be what it wants now: picks begin anew when those are back. */
     if (jc->leader.flight_count == 0)
@@ -91,6 +99,7 @@ void engine_consumer_end(struct js_consumer *jc)
     for (size_t i = 0; i < ARRAY_COUNT(timers); i++)
         wheel_stop(timers[i]);
     store_cursor_close(&jc->cursor);
+    count_memory(jc, 0);
     list_remove(&jc->dirty);
     list_remove(&jc->in_acks);
     list_remove(&jc->in_stream);
