@@ -59,10 +59,21 @@ void interest_flush(struct interest *i)
     if (i != NULL && i->to == 0 && rows_any(i)) rows_send(i, 0);
 }
 
+/* A 0 would make a name look like another one in every C string. */
+static bool row_fits(const struct interest_row *row)
+{
+    const struct text texts[] = {row->account, row->subject, row->queue};
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
+        if (texts[i].bytes != 0 && memchr(texts[i].at, 0, texts[i].bytes) != NULL) return false;
+    }
+    return row->subject.bytes <= LIMIT_SUBJECT_BYTES;
+}
+
+/* A receiver ignores the rest of a frame after a row that does not fit, so none is sent. */
 void interest_tell(struct interest *i, const struct interest_row *row)
 {
     size_t bytes = row->account.bytes + row->subject.bytes + row->queue.bytes + INTEREST_ROW_BYTES;
-    if (bytes > INTEREST_FRAME_BYTES / 2) return;
+    if (bytes > INTEREST_FRAME_BYTES / 2 || !row_fits(row)) return;
     if (i->rows.bytes + bytes > INTEREST_FRAME_BYTES) rows_send(i, i->to);
     writer_text16(&i->rows, row->account);
     writer_text16(&i->rows, row->subject);
@@ -98,16 +109,6 @@ static void interest_down(struct cluster_watcher *w, struct cluster_peer *p, boo
     struct interest *i = CONTAINER_OF(w, struct interest, watcher);
     (void)dead;
     i->o.forget(i->o.ctx, p->id);
-}
-
-/* A 0 would make a name look like another one in every C string. */
-static bool row_fits(const struct interest_row *row)
-{
-    const struct text texts[] = {row->account, row->subject, row->queue};
-    for (size_t i = 0; i < ARRAY_COUNT(texts); i++) {
-        if (texts[i].bytes != 0 && memchr(texts[i].at, 0, texts[i].bytes) != NULL) return false;
-    }
-    return row->subject.bytes <= LIMIT_SUBJECT_BYTES;
 }
 
 static void
