@@ -18,6 +18,7 @@
 
 #define ACK_DOTS                                                                                   \
     8 /* A reply subject has at least so many before the `@`; names may hold one too. */
+#define STORED_SUBJECT_BYTES_MAX (LIMIT_CONTROL_LINE_BYTES / 4)
 #define SLOW_NOTICE_NS (2 * NS_PER_S) /* A notice outlasts the pause by half to all of this. */
 
 void leaf_messages_drop(struct leaf_link *link, struct text subject, const char *why)
@@ -90,7 +91,10 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
         leaf_messages_drop(link, route, "it exceeds the other side's max_payload");
         return false;
     }
-    if (route.bytes > LIMIT_SUBJECT_BYTES || reply.bytes > LIMIT_SUBJECT_BYTES) {
+    /* A delivery's line also has its stored subject. The other side closes a link at a long line.
+     */
+    if (route.bytes > LIMIT_SUBJECT_BYTES || reply.bytes > LIMIT_SUBJECT_BYTES ||
+        m->subject.bytes > STORED_SUBJECT_BYTES_MAX) {
         leaf_messages_drop(link, route, "its subject or reply subject is too long");
         return false;
     }

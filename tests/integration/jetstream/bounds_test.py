@@ -8,9 +8,11 @@ import pytest
 
 import archives
 import backups
+import fronts
+import leaves
 import natsraw
 from js_helpers import SECOND, consumer, fails, get, info, make, messages, sequences, started, state
-from servers import eventually
+from servers import eventually, free_port
 
 LAST_SEQUENCE = 2**63 - 1
 STORE_FAILED = 10077
@@ -226,3 +228,29 @@ def test_no_extreme_value_stops_a_node(env, size):
     for node in nodes:
         other = backups.login(restarted(node), "b")
         eventually(lambda other=other: make(other) and other.js_pub("s.a"), 30)
+
+
+def test_a_delivery_with_the_longest_subject_leaves_a_link_up(env):
+    port = free_port()
+    [hub] = backups.start(env, "hub", config=backups.ACCOUNTS + leaves.listens(port))
+    client = backups.login(hub)
+    restored(client, {1: "s.".ljust(65535, "x"), 2: "s.short"})
+    front = leaves.start(env, "front", fronts.front_config([f"a:a@127.0.0.1:{port}"]))
+    fronts.wait_served(front)
+    worker = front.client()
+    sub = worker.sub("worker")
+    leaves.reach(client, worker)
+    consumer(client, "S", "C", deliver_subject="worker", max_deliver=2, ack_wait=SECOND)
+    assert sequences(sub.take(1, 30)) == [2]
+    assert "LEAF-DROPPED" in hub.log() and "LEAF-LINK" not in hub.log()
+
+
+@pytest.mark.parametrize("line", ["SUB a q\0q 1", "SUB " + "x" * 5000 + " 1"], ids=["zero byte", "long subject"])
+def test_a_subscription_that_no_route_carries_hides_no_others(env, line):
+    nodes = backups.start(env, "n", 2, LONG_LINES)
+    client = nodes[0].login("a", "a")
+    publisher = nodes[1].login("a", "a")
+    leaves.reach(publisher, client)
+    news = client.subs["raw"] = natsraw.Sub(client, "raw", "news")
+    client.send(f"{line}x\r\nSUB news raw\r\n".encode())  # One write, so that both rows share a frame.
+    assert leaves.crossing(publisher, news, "news") == ["news"]
