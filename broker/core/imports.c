@@ -20,6 +20,7 @@
 #include "store/state/config/transform.h"
 
 #define REPLY_BYTES (HEAD_BYTES_MAX + TOKEN_BYTES)
+#define ASKED_BYTES_MAX MIB(32) /* The reply subjects of an account's unanswered requests. */
 
 /* ---- answers ---- */
 
@@ -40,6 +41,7 @@ void imports_answer_drop(struct answer *a)
     (void)map_take(&i->answers, imports_answer_key(a));
     list_remove(&a->node);
     home->asked_count--;
+    home->asked_bytes -= a->reply_bytes;
     wheel_stop(&a->expiry);
     latency_free(a->latency);
     free(a);
@@ -100,7 +102,7 @@ static struct import_account *account_of(struct imports *i, struct account *acco
 static struct answer *answer_new(struct imports *i, const struct import *from, struct text reply)
 {
     struct import_account *home = account_of(i, from->sub.account);
-    if (home->asked_count >= IMPORTS_REPLIES_MAX)
+    while (home->asked_count >= IMPORTS_REPLIES_MAX || home->asked_bytes >= ASKED_BYTES_MAX)
         imports_answer_drop(CONTAINER_OF(list_first(&home->asked), struct answer, node));
     struct answer *a = check_alloc(sizeof *a + reply.bytes);
     a->imports = i;
@@ -116,6 +118,7 @@ static struct answer *answer_new(struct imports *i, const struct import *from, s
     map_put(&i->answers, a);
     list_push_back(&home->asked, &a->node);
     home->asked_count++;
+    home->asked_bytes += reply.bytes;
     answer_arm(a);
     return a;
 }

@@ -37,9 +37,9 @@ struct import_account {
     struct list_node node;
     struct account *account;
     struct imports *imports;
-    struct sub answers; /* account NULL: nobody asked */
-    struct list asked;  /* struct answer that comes here, the oldest first */
-    size_t asked_count;
+    struct sub answers;              /* account NULL: nobody asked */
+    struct list asked;               /* struct answer that comes here, the oldest first */
+    size_t asked_count, asked_bytes; /* The bytes are those of their reply subjects. */
     struct list streams;
 };
 struct answer {

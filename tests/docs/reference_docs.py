@@ -36,6 +36,7 @@ LIMITS = {
         (LIMITS_H, "LIMIT_STORED_SUBJECT_BYTES", "subject of a stored message, if `max_control_line` allows it"),
         (LIMITS_H, "LIMIT_SEQUENCE", "sequence of a message; a stream that has reached it refuses messages"),
         (LIMITS_H, "LIMIT_SUBJECT_BYTES", "a subject in a stream's config, a filter, or the result of a transform"),
+        (LIMITS_H, "LIMIT_SUBJECT_BYTES", "a subject that passes from one Gannet to another, over a route or link"),
         ("broker/js/stream/atomic.c", "ATOMIC_MESSAGES_MAX", "messages of an atomic batch"),
         (LIMITS_H, "LIMIT_ATOMIC_BYTES", "size of an atomic batch"),
         ("broker/js/stream/atomic.c", "ATOMIC_PER_STREAM", "open atomic batches of a stream, on each node"),
@@ -76,6 +77,7 @@ LIMITS = {
     "Accounts and configs": (
         ("broker/core/imports.h", "IMPORTS_DEPTH_MAX", "accounts that one message passes through"),
         ("broker/core/imports.h", "IMPORTS_REPLIES_MAX", "unanswered imported requests of an account, on each node"),
+        ("broker/core/imports.c", "ASKED_BYTES_MAX", "their reply subjects; beyond either limit the oldest is dropped"),
         ("broker/auth/jwt.h", "JWT_BYTES_MAX", "a JWT"),
         ("store/state/stream/account_jwt.h", "ACCOUNT_JWT_BYTES_MAX", "all account JWTs of the resolver `full`"),
         ("broker/auth/claims_template.h", "CLAIMS_TEMPLATE_SUBJECTS_MAX", "subjects that a list of a scope expands to"),

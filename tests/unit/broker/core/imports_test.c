@@ -152,6 +152,25 @@ static void each_account_has_room_for_its_own_requests(void **state)
     assert_int_equal(say(a, svc.reply, "", "!"), 1);
 }
 
+static void long_reply_subjects_count_by_their_size(void **state)
+{
+    (void)state;
+    struct ear svc, inbox;
+    char first[sizeof svc.reply], reply[KIB(4)] = "";
+    service(RESPONSE_SINGLE);
+    listen_on(&svc, a, "svc.*");
+    listen_on(&inbox, b, "_INBOX.1");
+    (void)say(b, "my.x.ask", "_INBOX.1", "?");
+    memcpy(first, svc.reply, sizeof first);
+    memset(reply, 'x', sizeof reply - 1);
+    for (uint32_t i = 0; i < IMPORTS_REPLIES_MAX / 16; i++)
+        (void)say(b, "my.x.ask", reply, "?");
+    (void)say(b, "my.x.ask", "_INBOX.1", "?");
+    assert_int_equal(say(a, first, "", "!"), 0);
+    assert_int_equal(say(a, svc.reply, "", "!"), 1);
+    assert_int_equal(inbox.count, 1);
+}
+
 static void a_stream_of_answers_lasts_as_long_as_its_inbox(void **state)
 {
     (void)state;
@@ -352,6 +371,7 @@ int main(void)
         TEST(a_request_crosses_and_its_answer_comes_back),
         TEST(an_answer_that_comes_late_comes_to_nobody),
         TEST(each_account_has_room_for_its_own_requests),
+        TEST(long_reply_subjects_count_by_their_size),
         TEST(a_stream_of_answers_lasts_as_long_as_its_inbox),
         TEST(acks_pass_as_they_are),
         TEST(who_watches_a_subject_sees_those_who_import_it),
