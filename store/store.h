@@ -179,6 +179,8 @@ NODISCARD int store_forgo_damaged(struct store_stream *ss, uint64_t *gone);
 /* Blocks that were read for patient cursors, or couldn't be, are told one by one. */
 void store_on_loaded(struct store *s, void (*loaded)(void *ctx, uint64_t block), void *ctx);
 void store_cursor_close(struct store_cursor *c);
+/* Closes a cursor that its owner leaves open for later, if cursors hold more blocks than the cache may. */
+void store_cursor_rest(struct store_cursor *c);
 /* Is there a message? Reads no block. */
 bool store_has(struct store_stream *ss, stream_seq seq);
 /* E_NOTFOUND: no message there. E_CORRUPT: damaged; the caller must not answer as if it were absent. */

@@ -24,6 +24,14 @@ void store_cursor_close(struct store_cursor *c)
     *c = (struct store_cursor){.patient = c->patient};
 }
 
+void store_cursor_rest(struct store_cursor *c)
+{
+    const struct block_cache *cache = c->cache;
+    if (c->block == NULL || c->tries != 0) return;
+    if (cache->bytes - cache->unused_bytes - cache->passed_bytes > cache->bytes_max)
+        store_cursor_close(c);
+}
+
 int store_read_busy(struct store_cursor *c)
 {
     c->tries++;

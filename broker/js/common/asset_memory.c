@@ -10,7 +10,7 @@
 
 /* These are rounded from the growth of a node's resident memory. */
 #define STREAM_BYTES 3200
-#define CONSUMER_BYTES 2400
+#define CONSUMER_BYTES 2700
 #define CONFIG_COPIES 3 /* Of its JSON: decoded, as the store's row, and in the store's cache. */
 #define TOKEN_BYTES 300 /* A token of a stream's subject is a node in the router's trie. */
 #define SOURCE_BYTES 512
@@ -27,6 +27,11 @@ void asset_memory_init(struct engine *e)
     uint64_t bytes = 2 * store_stats(state_store(e->o.state)).budget_bytes;
     e->assets = arena_alloc(&e->parts, sizeof *e->assets);
     e->assets->budget_bytes = bytes > BUDGET_BYTES_MIN ? bytes : BUDGET_BYTES_MIN;
+}
+
+uint64_t asset_memory_budget(const struct engine *e)
+{
+    return e->assets->budget_bytes;
 }
 
 /* Frees `j`. */

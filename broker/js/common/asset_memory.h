@@ -11,6 +11,8 @@ void asset_memory_init(struct engine *e);
 /* These estimate the memory of a stream or consumer from its config. */
 uint64_t asset_memory_of_stream(const struct stream_config *config);
 uint64_t asset_memory_of_consumer(const struct consumer_config *config);
+/* Returns the size of the budget. */
+uint64_t asset_memory_budget(const struct engine *e);
 
 /* Counts `bytes` for the account in place of *counted, and stores them there. */
 void asset_memory_count(struct engine *e, struct js_account *ja, uint64_t *counted, uint64_t bytes);

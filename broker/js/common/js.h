@@ -59,6 +59,7 @@ struct js_account {
     struct list_node reading;     /* in engine.readers: there are some */
     uint64_t read_bytes;          /* of requests that aren't done with */
     uint64_t asset_bytes;         /* The memory of its streams and consumers (asset_memory.h). */
+    uint64_t window_messages;     /* The sum of js_consumer.window_messages. */
     struct js_turns alone[JS_ALONE_KINDS];
     struct js_atomics atomics;
 };
@@ -245,6 +246,8 @@ struct js_consumer {
     struct js_stream *stream;
     uint32_t refs;
     uint64_t asset_bytes; /* Its part of js_account.asset_bytes. */
+    uint64_t window_messages; /* The messages for which it keeps an entry in memory (deliver.c). */
+    bool narrowed;            /* Its account had too many of those in its last turn. */
     struct list_node in_engine, in_stream, dirty, in_acks;
     struct text ack_head; /* $JS.ACK.<stream>.<consumer>. */
     struct store_cursor cursor;

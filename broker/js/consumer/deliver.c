@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #include "broker/js/common/advisory.h"
+#include "broker/js/common/asset_memory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/common/suspend.h"
 #include "broker/js/consumer/deliver_ahead.h"
@@ -35,6 +36,33 @@
 #define SEND_WORK 8 /* Sending a message costs as much as examining so many. */
 #define COMMAND_BYTES KIB(512) /* Of the messages of one command, which apply sends in one go. */
 #define FLIGHTS_BYTES MIB(2)   /* Of a consumer's commands that are not applied yet. */
+#define ENTRY_BYTES 128        /* The memory for a message that is pending, in flight or held. */
+#define NARROW_WINDOW 8
+
+/* ---- the memory of all windows ----
+ * Each consumer's window is small, but an account can have tens of thousands. While they take more
+ * than half of the budget in asset_memory.h, each consumer may have only NARROW_WINDOW messages. */
+
+static bool windows_are_crowded(const struct js_consumer *jc)
+{
+    const struct js_account *ja = jc->stream->account->engine;
+    return ja->window_messages > asset_memory_budget(jc->engine) / 2 / ENTRY_BYTES;
+}
+
+static void set_window(struct js_consumer *jc, uint64_t messages)
+{
+    struct js_account *ja = jc->stream->account->engine;
+    ja->window_messages = ja->window_messages - jc->window_messages + messages;
+    jc->window_messages = messages;
+}
+
+/* Only the last page of the pending messages must stay in memory. */
+static void count_window(struct js_consumer *jc)
+{
+    uint64_t pending = jc->consumer->pending.count;
+    set_window(jc, (pending < JS_DELIVER_WINDOW ? pending : JS_DELIVER_WINDOW) +
+                       jc->leader.fresh_in_flight + unreadable_held_count(jc));
+}
 
 /* ---- what there is ---- */
 
@@ -50,10 +78,11 @@ bool deliver_paused(const struct js_consumer *jc)
 uint64_t deliver_room(const struct js_consumer *jc)
 {
     const struct consumer *c = jc->consumer;
-    if (c->config.ack_policy == ACK_POLICY_NONE || c->config.max_ack_pending <= 0)
-        return UINT64_MAX;
+    bool limited = c->config.ack_policy != ACK_POLICY_NONE && c->config.max_ack_pending > 0;
+    if (!limited && !jc->narrowed) return UINT64_MAX;
     uint64_t taken = c->pending.count + jc->leader.fresh_in_flight;
-    uint64_t max = (uint64_t)c->config.max_ack_pending;
+    uint64_t max = limited ? (uint64_t)c->config.max_ack_pending : UINT64_MAX;
+    if (jc->narrowed && max > NARROW_WINDOW) max = NARROW_WINDOW;
     return taken >= max ? 0 : max - taken;
 }
 
@@ -502,6 +531,7 @@ void deliver_turn(struct js_consumer *jc)
     jc->unreadable = false;
     bool suspended = suspend_applies(e, suspend_delivery(jc));
     if (jc->client.held != NULL && !suspended) unreadable_release(jc);
+    jc->narrowed = jc->consumer != NULL && !jc->consumer->local && windows_are_crowded(jc);
     if (!engine_decides(jc) || suspended) {
         /* Another node's, gone, or suspended. */
     } else if (jc->consumer->local && consumer_counting(jc->consumer)) {
@@ -523,6 +553,8 @@ void deliver_turn(struct js_consumer *jc)
         if (!jc->push) pull_queue_settle(jc);
         if (jc->consumer->num_pending == 0) store_cursor_close(&jc->cursor);
     }
+    if (jc->consumer != NULL) count_window(jc);
+    store_cursor_rest(&jc->cursor);
     engine_consumer_release(jc);
 }
 
@@ -543,10 +575,13 @@ void deliver_pace_timer(struct wheel_entry *w)
 void deliver_tick(struct js_consumer *jc)
 {
     if (jc->cursor.tries == 0) store_cursor_close(&jc->cursor);
+    count_window(jc);
+    if (jc->narrowed && !windows_are_crowded(jc)) engine_consumer_dirty(jc);
 }
 
 void deliver_reset(struct js_consumer *jc)
 {
+    set_window(jc, 0);
     while (list_pop_front(&jc->leader.flights) != NULL) {
     }
     jc->leader.flight_count = jc->leader.again_flights = 0;

@@ -272,4 +272,5 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
     if (out < d->count && !unreadable_hold(jc, d, out))
         ack_undeliverable(jc, d->items + out, d->count - out);
     if (jc->consumer->num_pending == 0) store_cursor_close(&jc->cursor);
+    store_cursor_rest(&jc->cursor);
 }

@@ -168,6 +168,14 @@ bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, siz
     return true;
 }
 
+uint64_t unreadable_held_count(const struct js_consumer *jc)
+{
+    uint64_t count = 0;
+    for (const struct unreadable_held *h = jc->client.held; h != NULL; h = h->next)
+        count += h->count;
+    return count;
+}
+
 /* The messages of a filtered consumer may each lie in another block. Each is fetched once: in a
  * small cache, repeated fetches would evict the block that the delivery waits for. */
 static void fetch_ahead(const struct js_consumer *jc, struct unreadable_held *h)

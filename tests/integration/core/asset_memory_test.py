@@ -1,12 +1,14 @@
 """The streams and consumers of an account stay within its share of a node's memory."""
 
 import json
+from pathlib import Path
 
 import pytest
 
 import archives
 import backups
-from js_helpers import consumer, consumer_body, fails, make
+from js_helpers import consumer, consumer_body, fails, info, make
+from servers import eventually
 
 NO_MEMORY = 10028
 CONFIG = backups.ACCOUNTS + "jetstream { memory_budget: 64MB }"  # One account's share is 96 MiB.
@@ -102,3 +104,49 @@ def test_a_restore_is_no_way_around_the_share(env):
 
     assert "memory_budget" in restored(300)["error"]["description"]
     assert restored(100)["state"]["consumer_count"] == 100
+
+
+def test_the_windows_of_very_many_consumers_are_narrowed(env):
+    [node] = backups.start(env, "n", config=CONFIG + '\nwrite_deadline: "120s"')
+    client, other, stalled = backups.login(node), backups.login(node, "b"), backups.login(node)
+    for one, name in (client, "S"), (client, "T"), (other, "T"):
+        make(one, name, [name])
+        backups.fill(one, name, 250, 0)
+    stalled.sub("stalled")
+    stalled.flush()
+    config = {"deliver_subject": "stalled", "ack_wait": backups.HOUR_NS}
+    assert not refusals(client, [(f"CONSUMER.CREATE.S.c{i}", consumer_body(f"c{i}", **config)) for i in range(2500)])
+
+    def pending():
+        pages = [client.api("CONSUMER.LIST.S", {"offset": at}, 60)["consumers"] for at in range(0, 2500, 256)]
+        counts = [one["num_ack_pending"] for page in pages for one in page]
+        return counts if min(counts) else None
+
+    counts = eventually(pending, 60)
+    assert min(counts) == 8 and max(counts) == 250
+    subs = [one.sub("worker") for one in (client, other)]
+    for one in client, other:
+        consumer(one, "T", "C", deliver_subject="worker", ack_wait=backups.HOUR_NS)
+    subs[1].take(250, 30)
+    for message in subs[0].take(8, 30):
+        client.ack(message)
+    subs[0].take(8, 30)
+    assert info(client, "T", "C")["num_ack_pending"] == 8
+    client.api("STREAM.DELETE.S", timeout=60)
+    subs[0].take(250 - 16, 30)
+
+
+def test_many_consumers_do_not_each_keep_a_block_in_memory(env):
+    [node] = backups.start(env, "n", config=CONFIG.replace("64MB", "16MB"))
+    if "libasan" in Path(f"/proc/{node.process.pid}/maps").read_text():
+        pytest.skip("a sanitizer takes memory of its own")
+    client, count = backups.login(node), 2000
+    make(client)
+    backups.fill(client, "s.a", count, 60_000)
+    before, sub = node.figure("status", "VmHWM"), client.sub("worker")
+    config = {"deliver_subject": "worker", "headers_only": True, "max_ack_pending": 1, "ack_wait": backups.HOUR_NS}
+    config["deliver_policy"] = "by_start_sequence"
+    bodies = [consumer_body(f"c{i}", opt_start_seq=i + 1, **config) for i in range(count)]
+    assert not refusals(client, [(f"CONSUMER.CREATE.S.c{i}", body) for i, body in enumerate(bodies)])
+    sub.take(count, 60)
+    assert node.figure("status", "VmHWM") - before < 60_000
