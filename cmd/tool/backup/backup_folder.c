@@ -20,6 +20,8 @@
 #define FORMAT 1
 #define FORMAT_ENCRYPTED 2 /* Version 0.2.0 would take such a backup for a corrupt one. */
 #define LIST_BYTES_MAX MIB(64)
+#define READER_TRIES 30 /* Enough for `gannet backup list` to finish. */
+#define READER_PAUSE_US 100000
 
 static const struct json_in_field file_fields[] = {
     JSON_IN(backup_file, name, TEXT),
@@ -61,41 +63,67 @@ int backup_exit_status(int rc)
     return rc == 0 ? 0 : EXIT_USAGE;
 }
 
-/* Creates dir/`made` unless that is NULL, and locks dir/`locked`. */
-static int
-open_locked(struct backup_folder *f, const char *dir, const char *made, const char *locked)
+/* Returns false if another command has the lock. Some network file systems cannot lock a directory.
+ * That is no reason to go without a backup. */
+static bool try_lock(int fd, int kind)
 {
+    return flock(fd, kind | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+}
+
+static int open_directory(const char *path, int *fd)
+{
+    *fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return *fd >= 0 ? 0 : backup_fail(E_IO, "cannot open %s: %s", path, strerror(errno));
+}
+
+/* Unless `written` is NULL, it creates that subfolder, and locks it against another writer. */
+static int
+open_folder(struct backup_folder *f, const char *dir, const char *key_file, const char *written)
+{
+    *f = (struct backup_folder){
+        .env = env_uv_new(), .key_file = key_file, .read_lock = -1, .write_lock = -1};
     (void)umask(S_IRWXG | S_IRWXO); /* A backup holds the messages of every account. */
-    int rc =
-        made != NULL ? f->env->ops->mkdir(f->env, arena_print(&f->arena, "%s/%s", dir, made)) : 0;
-    if (rc != 0) return backup_fail(rc, "cannot create %s/%s: %s", dir, made, err_text(rc));
+    const char *path = written == NULL ? NULL : arena_print(&f->arena, "%s/%s", dir, written);
+    int rc = path != NULL ? f->env->ops->mkdir(f->env, path) : 0;
+    if (rc != 0) return backup_fail(rc, "cannot create %s: %s", path, err_text(rc));
     f->dir = realpath(dir, NULL);
-    if (f->dir != NULL)
-        f->lock = open(arena_print(&f->arena, "%s/%s", f->dir, locked),
-                       O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (f->lock < 0) return backup_fail(E_IO, "cannot open %s: %s", dir, strerror(errno));
-    /* Some network file systems cannot lock a directory. That is no reason to go without a backup.
-     */
-    if (flock(f->lock, (made != NULL ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-        return backup_fail(E_BUSY, "another gannet command is using %s; wait for it", dir);
-    return 0;
+    if (f->dir == NULL) return backup_fail(E_IO, "cannot open %s: %s", dir, strerror(errno));
+    if (path == NULL) return 0;
+    rc = open_directory(path, &f->write_lock);
+    if (rc != 0 || try_lock(f->write_lock, LOCK_EX)) return rc;
+    return backup_fail(E_BUSY, "another gannet backup is writing to %s; wait for it", dir);
 }
 
 int backup_folder_open(struct backup_folder *f, const char *dir, const char *key_file, bool write)
 {
-    *f = (struct backup_folder){.env = env_uv_new(), .key_file = key_file, .lock = -1};
-    return open_locked(f, dir, write ? "files" : NULL, ".");
+    int rc = open_folder(f, dir, key_file, write ? "files" : NULL);
+    if (rc == 0) rc = open_directory(f->dir, &f->read_lock);
+    if (rc != 0 || try_lock(f->read_lock, LOCK_SH)) return rc;
+    /* Versions before 0.4.0 hold the exclusive lock for a whole backup. */
+    (void)backup_fail(0, "waiting for another gannet backup that deletes files in %s", dir);
+    if (flock(f->read_lock, LOCK_SH) == 0) return 0;
+    return backup_fail(E_IO, "cannot lock %s: %s", dir, strerror(errno));
 }
 
 int backup_folder_open_log(struct backup_folder *f, const char *dir, const char *key_file)
 {
-    *f = (struct backup_folder){.env = env_uv_new(), .key_file = key_file, .lock = -1};
-    return open_locked(f, dir, "log", "log");
+    return open_folder(f, dir, key_file, "log");
+}
+
+bool backup_folder_exclude_readers(struct backup_folder *f)
+{
+    CHECK(f->read_lock >= 0 && f->write_lock >= 0);
+    for (int tries = 0; tries < READER_TRIES; tries++) {
+        if (try_lock(f->read_lock, LOCK_EX)) return true;
+        (void)usleep(READER_PAUSE_US);
+    }
+    return false;
 }
 
 void backup_folder_close(struct backup_folder *f)
 {
-    if (f->lock >= 0) (void)close(f->lock);
+    if (f->read_lock >= 0) (void)close(f->read_lock);
+    if (f->write_lock >= 0) (void)close(f->write_lock);
     free(f->dir);
     arena_free(&f->arena);
     env_uv_free(f->env);

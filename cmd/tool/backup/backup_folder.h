@@ -22,8 +22,9 @@ struct backup_folder {
     struct env *env;
     char *dir;            /* Absolute. */
     const char *key_file; /* From the command line; NULL if none was given. */
-    int lock;
-    struct arena arena; /* Holds all lists and names until the folder is closed. */
+    int read_lock;        /* On the folder: shared, or exclusive while files are deleted. */
+    int write_lock;       /* On `files` or `log`: exclusive. */
+    struct arena arena;   /* Holds all lists and names until the folder is closed. */
 };
 
 struct backup_file {
@@ -58,12 +59,16 @@ int backup_fail(int rc, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Returns the exit status for the result of a command. */
 int backup_exit_status(int rc);
 
-/* Opens the folder, and locks it against a writer. It must be closed even if this fails. */
+/* Opens the folder. No other command deletes its files until it is closed, which it must be even if
+ * this fails. Errors: E_BUSY for a writer, if another one is making a backup. */
 NODISCARD int
 backup_folder_open(struct backup_folder *f, const char *dir, const char *key_file, bool write);
 /* The same for the writer of the log's archive. It locks only that, against another one. */
 NODISCARD int
 backup_folder_open_log(struct backup_folder *f, const char *dir, const char *key_file);
+/* Takes the lock that a writer needs for deleting. Returns false if another command keeps reading
+ * the folder; the writer must then only close it. */
+bool backup_folder_exclude_readers(struct backup_folder *f);
 void backup_folder_close(struct backup_folder *f);
 /* Writes the path of a file, with a suffix, to `out`, which has BACKUP_PATH_BYTES. */
 void backup_folder_path(const struct backup_folder *f,

@@ -297,6 +297,10 @@ static int back_up(struct job *j)
     printf("Backup %s is complete: log index %" PRIu64 ", %" PRIu64 " bytes, %" PRIu64 " fetched\n",
            j->list.name, j->list.index, j->progress.total, j->fetched_bytes);
     if (j->store == NULL) report_done(j);
+    if (!backup_folder_exclude_readers(&j->folder))
+        return backup_fail(
+            0, "another gannet command is reading %s, so old files stay until the next backup",
+            j->dir);
     rc = backup_history_prune(&j->folder, &j->view, &j->list, j->keep);
     if (rc == 0) rc = log_archive_prune(&j->folder);
     return rc == 0 ? 0
