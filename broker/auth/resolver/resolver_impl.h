@@ -7,7 +7,7 @@
 #include "raft/group.h"
 
 #define RESOLVER_SUBJECT_BYTES 192
-#define RESOLVER_SERVICES 6
+#define RESOLVER_SERVICES 7
 
 /* What the log or a look-up has said about one account. */
 struct resolver_entry {

@@ -2,7 +2,10 @@
  *
  * Every node gets a push or a deletion, checks it, and answers when its own accounts show the
  * change. Only the leader proposes it, so no late copy can overtake the next push. A node without a
- * log polls with look-ups meanwhile. Questions are answered after a linearizable read. */
+ * log polls with look-ups meanwhile. Questions are answered after a linearizable read.
+ *
+ * `gannet restore` carries a deletion over with the operator's original request. That needs no
+ * allow_delete and may have expired, so it never locks out an account that has streams. */
 #include <stdlib.h>
 
 #include "broker/account/subject.h"
@@ -15,18 +18,21 @@
 #define REQUESTS_MAX 4096
 #define REQUEST_NS (5 * NS_PER_S)
 #define CODE_FAILED 500
+#define ORDERS_BYTES_MAX MIB(4) /* Each account of a deletion keeps a copy of its request. */
 
 enum request_kind { REQUEST_UPDATE, REQUEST_DELETE, REQUEST_LIST, REQUEST_LOOKUP, REQUEST_PACK };
 static const struct service {
     const char *subject, *queue;
     enum request_kind kind;
+    bool restored;
 } services[RESOLVER_SERVICES] = {
-    {"$SYS.REQ.CLAIMS.UPDATE", NULL, REQUEST_UPDATE},
-    {"$SYS.REQ.ACCOUNT.*.CLAIMS.UPDATE", NULL, REQUEST_UPDATE},
-    {"$SYS.REQ.CLAIMS.DELETE", NULL, REQUEST_DELETE},
-    {"$SYS.REQ.CLAIMS.LIST", NULL, REQUEST_LIST},
-    {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", NULL, REQUEST_LOOKUP},
-    {"$SYS.REQ.CLAIMS.PACK", "responder", REQUEST_PACK},
+    {"$SYS.REQ.CLAIMS.UPDATE", NULL, REQUEST_UPDATE, false},
+    {"$SYS.REQ.ACCOUNT.*.CLAIMS.UPDATE", NULL, REQUEST_UPDATE, false},
+    {"$SYS.REQ.CLAIMS.DELETE", NULL, REQUEST_DELETE, false},
+    {ACCOUNT_JWT_RESTORE_SUBJECT("*"), NULL, REQUEST_DELETE, true},
+    {"$SYS.REQ.CLAIMS.LIST", NULL, REQUEST_LIST, false},
+    {"$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP", NULL, REQUEST_LOOKUP, false},
+    {"$SYS.REQ.CLAIMS.PACK", "responder", REQUEST_PACK, false},
 };
 
 struct request {
@@ -35,10 +41,12 @@ struct request {
     struct arena arena;
     struct text reply, account; /* account: the one in the subject, or in the pushed JWT. */
     uint64_t deadline_ns, read;
-    bool proposed;
+    bool proposed, restored;
     struct claims_account *claims; /* A push. */
     struct jwt order;              /* A deletion. */
-    struct claims_texts keys;      /* The accounts that either one changes. */
+    struct text order_text;
+    int64_t issued_s;         /* It deletes the JWTs that were issued until then. */
+    struct claims_texts keys; /* The accounts that either one changes. */
 };
 
 static void request_free(struct resolver *r, struct request *q)
@@ -146,20 +154,18 @@ static const struct json_in_field order_fields[] = {
     JSON_IN_AS("accounts", request, keys, JSON_IN_TEXTS)};
 static const struct json_in_table order_table = JSON_IN_TABLE(request, order_fields);
 
-static const char *open_deletion(struct resolver *r, struct request *q, struct text body)
+static const char *open_order(struct resolver *r, struct request *q)
 {
     const struct resolver_options *o = &r->p.o->resolver;
     struct json_in_result result;
     struct nkey key;
     const char *why;
     bool strict;
-    if (o->type == RESOLVER_FULL && !o->allow_delete)
-        return "delete must be enabled in server config";
-    if (jwt_open(body, &q->order, &why) != 0) return why;
+    if (jwt_open(q->order_text, &q->order, &why) != 0) return why;
     if (!text_equal(q->order.issuer_text, q->order.subject_text))
         return "the request is not self signed";
     if (!trust_signer(o, &q->order, &strict)) return "no trusted operator signed it";
-    if (!claims_valid_at(&q->order, env_wall_ns(r->p.o->env) / (int64_t)NS_PER_S))
+    if (!q->restored && !claims_valid_at(&q->order, env_wall_ns(r->p.o->env) / (int64_t)NS_PER_S))
         return "the request has expired";
     if (json_in_decode(&q->arena, q->order.nats, &order_table, q, &result) != 0 ||
         result.given == 0)
@@ -173,14 +179,62 @@ static const char *open_deletion(struct resolver *r, struct request *q, struct t
     return NULL;
 }
 
+static const char *open_deletion(struct resolver *r, struct request *q, struct text body)
+{
+    const struct resolver_options *o = &r->p.o->resolver;
+    if (o->type == RESOLVER_FULL && !o->allow_delete)
+        return "delete must be enabled in server config";
+    q->order_text = arena_text(&q->arena, body);
+    const char *why = open_order(r, q);
+    q->issued_s = q->order.issued_s;
+    return why;
+}
+
+static const struct json_in_field restored_fields[] = {
+    JSON_IN_AS("issued", request, issued_s, JSON_IN_I64),
+    JSON_IN_AS("order", request, order_text, JSON_IN_TEXT)};
+static const struct json_in_table restored_table = JSON_IN_TABLE(request, restored_fields);
+
+static const char *open_restored_deletion(struct resolver *r, struct request *q, struct text body)
+{
+    if (json_in_decode(&q->arena, body, &restored_table, q, NULL) != 0 || q->issued_s < 0)
+        return "the request is malformed";
+    const char *why = q->order_text.bytes == 0
+                          ? "the backup lacks the operator's signed request for it"
+                          : open_order(r, q);
+    if (why == NULL &&
+        (!claims_texts_have(&q->keys, q->account) || q->issued_s > q->order.issued_s))
+        why = "the operator's request does not cover that JWT";
+    if (why == NULL && state_stream_count(r->p.state, q->account) != 0)
+        why = "the account is in use";
+    q->keys = (struct claims_texts){.at = &q->account, .count = 1};
+    q->proposed = why != NULL;
+    /* If the account does not have that JWT here, the request succeeds without a change. */
+    const struct account *account = accounts_get(r->p.o->accounts, q->account);
+    bool has_jwt = account != NULL && account->claims != NULL;
+    return has_jwt && account->claims->jwt.issued_s <= q->issued_s ? why : NULL;
+}
+
+/* Returns what the accounts of a deletion keep in place of their JWTs. */
+static struct text kept_order(const struct resolver *r, struct request *q)
+{
+    if (q->kind != REQUEST_DELETE || state_level(r->p.state) < LEVEL_RESTORE_DELETION ||
+        q->order_text.bytes * q->keys.count > ORDERS_BYTES_MAX)
+        return TEXT("");
+    return text_of(arena_print(&q->arena, ACCOUNT_JWT_ORDER "%s", q->order_text.at));
+}
+
 static void propose(struct resolver *r, struct request *q)
 {
+    struct text order = kept_order(r, q);
     q->proposed = true;
     if (q->kind == REQUEST_UPDATE) resolver_propose(r, q->claims, false);
     for (size_t i = 0; q->kind == REQUEST_DELETE && i < q->keys.count; i++) {
         const struct command_account_jwt c = {.account = q->keys.at[i],
-                                              .issued_s = q->order.issued_s};
-        entry_put_account_jwt(propose_open(r->p.group, KIB(1)), &c);
+                                              .token = order,
+                                              .issued_s = q->issued_s,
+                                              .restored = q->restored};
+        entry_put_account_jwt(propose_open(r->p.group, order.bytes + KIB(1)), &c);
         propose_close(r->p.group, NULL);
     }
 }
@@ -188,7 +242,7 @@ static void propose(struct resolver *r, struct request *q)
 /* Answers a push or a deletion if this node knows its outcome. Returns false if not. */
 static bool answer_change(struct resolver *r, struct request *q, bool poll)
 {
-    int64_t issued_s = q->kind == REQUEST_UPDATE ? q->claims->jwt.issued_s : q->order.issued_s;
+    int64_t issued_s = q->kind == REQUEST_UPDATE ? q->claims->jwt.issued_s : q->issued_s;
     size_t left = 0;
     for (size_t i = 0; i < q->keys.count; i++) {
         const struct resolver_entry *e = map_get(&r->entries, q->keys.at[i]);
@@ -218,8 +272,9 @@ static bool answer_change(struct resolver *r, struct request *q, bool poll)
 
 void resolver_requests_work(struct resolver *r, bool poll)
 {
-    bool gated = r->has_log && state_level(r->p.state) < LEVEL_ACCOUNT_JWT;
     LIST_FOREACH_SAFE (struct request, q, &r->requests, node) {
+        uint64_t level = q->restored ? LEVEL_RESTORE_DELETION : LEVEL_ACCOUNT_JWT;
+        bool gated = r->has_log && state_level(r->p.state) < level;
         bool changes = q->kind <= REQUEST_DELETE, done = false;
         /* Each node has its own deadline, so another may already have refused a late request. */
         bool late = env_mono(r->p.o->env).ns + NS_PER_S > q->deadline_ns;
@@ -248,6 +303,7 @@ static bool on_request(struct sub *s, const struct message *m)
     if (m->answer || m->deliver.bytes != 0) return false;
     struct request *q = check_alloc(sizeof *q);
     q->kind = service->kind;
+    q->restored = service->restored;
     q->reply = arena_text(&q->arena, m->reply);
     if (strchr(service->subject, '*') != NULL)
         q->account = arena_text(&q->arena, subject_token_at(m->subject, 3));
@@ -257,7 +313,9 @@ static bool on_request(struct sub *s, const struct message *m)
     env_timer_start(&r->work, 0);
     if (++r->request_count > REQUESTS_MAX) why = "too many requests are waiting";
     if (why == NULL && q->kind == REQUEST_UPDATE) why = open_push(r, q, jwt_bare(m->body));
-    if (why == NULL && q->kind == REQUEST_DELETE) why = open_deletion(r, q, jwt_bare(m->body));
+    if (why == NULL && q->kind == REQUEST_DELETE)
+        why = q->restored ? open_restored_deletion(r, q, m->body)
+                          : open_deletion(r, q, jwt_bare(m->body));
     if (why == NULL) return true;
     if (q->kind <= REQUEST_LIST) send_json(r, q, CODE_FAILED, why);
     request_free(r, q);
@@ -274,7 +332,7 @@ void resolver_requests_start(struct resolver *r)
                                       .kind = SUB_SYSTEM,
                                       .deliver = on_request,
                                       .owner = r};
-        if (r->has_log || services[i].kind <= REQUEST_DELETE)
+        if (r->has_log || (services[i].kind <= REQUEST_DELETE && !services[i].restored))
             router_subscribe(r->p.router, &r->services[i]);
     }
 }

@@ -57,7 +57,6 @@ static const struct api_endpoint api_endpoints[] = {
     {"ACCOUNT.PURGE.*",              API_SYSTEM | API_BODY_NONE | API_TIMELY, "account_purge_response",           api_account_purge},
     {"ACCOUNT.RESUME.*.>",           API_SYSTEM | API_BODY_NONE | API_TIMELY, "stream_resume_response",           api_stream_resume},
     {"ACCOUNT.RESTORE.*",            API_SYSTEM | API_BODY_REQUIRED,         "stream_restore_response",           api_stream_restore},
-    {"ACCOUNT.RESTORE.DELETED.*",    API_SYSTEM | API_BODY_REQUIRED,         "account_restore_deleted_response",  api_account_restore_deleted},
     {"ACCOUNT.RESTORABLE",           API_SYSTEM | API_BODY_REQUIRED,         "account_restorable_response",       api_account_restorable},
     {"SERVER.REMOVE",                API_CLUSTER | API_SYSTEM | API_BODY_REQUIRED | API_TIMELY, "meta_server_remove_response", api_cluster_remove_server},
     {"STREAM.CANCEL_MOVE.*",         API_CLUSTER | API_STREAM,               "stream_cancel_move_response",       api_cluster_unsupported},

@@ -138,44 +138,14 @@ int api_account_restorable(struct api_call *c)
     json_out_u64(j, "level", state_level(state));
     json_out_bool(j, "jetstream", account != NULL && account->jetstream);
     json_out_u64(j, "streams", state_stream_count(state, b.account));
+    if (b.policies) {
+        const struct policy_set *set = policies_in_effect(state);
+        json_out_text(j, "policies", set->count != 0 ? set->json : TEXT(""));
+        json_out_bool(j, "policies_differ", set->digest != policy_vote_digest(c->engine));
+    }
     if (s != NULL && !stream_restoring(s)) {
         json_out_i64(j, "created", s->created_ns);
         put_kept(j, s, &b);
     }
     return api_end(c);
-}
-
-/* ---- ACCOUNT.RESTORE.DELETED: the backup records that the account's JWT was deleted ---- */
-
-struct deleted_body {
-    int64_t issued; /* Of the deleted JWT. A newer one stays. */
-};
-static const struct json_in_field deleted_fields[] = {JSON_IN(deleted_body, issued, I64)};
-
-static int deletion_restored(struct api_call *c, const struct apply_result *r)
-{
-    json_out_bool(api_begin(c), "deleted", r->count != 0);
-    return api_end(c);
-}
-
-/* No operator has signed this request, so it never locks out an account that has streams. */
-int api_account_restore_deleted(struct api_call *c)
-{
-    struct deleted_body b = {0};
-    struct text name = c->tokens[0];
-    struct nkey key;
-    struct account_jwt jwt;
-    if (!API_DECODE(c, deleted_body, deleted_fields, &b)) return JS_INVALID_JSON;
-    if (!nkey_decode(name, &key) || key.kind != 'A' || b.issued < 0 ||
-        b.issued > engine_now(c->engine) / (int64_t)NS_PER_S + ACCOUNT_JWT_AHEAD_S_MAX)
-        return JS_BAD_REQUEST;
-    if (account_jwt_get(c->engine->o.state, name, &jwt) && jwt.token.bytes == 0)
-        return deletion_restored(c, &(struct apply_result){0}); /* It may still have streams. */
-    if (text_equal(name, text_of(c->account->account->name)) ||
-        state_stream_count(c->engine->o.state, name) != 0)
-        return api_refuse(c, JS_STREAM_GENERAL, "the account is in use");
-    const struct command_account_jwt deletion = {
-        .account = name, .issued_s = b.issued, .restored = true};
-    entry_put_account_jwt(propose_open(c->engine->o.group, KIB(1)), &deletion);
-    return api_propose(c, deletion_restored);
 }

@@ -18,7 +18,6 @@ api_handler api_stream_resume;
 api_handler api_stream_snapshot;
 api_handler api_stream_restore;
 api_handler api_account_restorable;
-api_handler api_account_restore_deleted;
 api_handler api_message_get;
 api_handler api_message_delete;
 api_handler api_message_redrive;

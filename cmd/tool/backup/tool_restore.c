@@ -296,16 +296,21 @@ static int send_deletion(struct job *j, const struct account_jwt *jwt)
                jwt->account.at, streams);
     }
     if (j->no_jwts) return 0;
-    int rc = tool_client_ask(
-        &j->client, arena,
-        arena_print(arena, "$JS.API.ACCOUNT.RESTORE.DELETED.%s", jwt->account.at),
-        text_of(arena_print(arena, "{\"issued\":%" PRId64 "}", jwt->issued_s)), &pushed_table, &p);
-    if (rc == 0 && p.code == 0) return 0;
-    return backup_fail(
-        E_DENIED,
-        "the deletion of account %s was not restored, and no stream: %s. Upgrade the "
-        "target, or delete the account there and pass --no-jwts",
-        jwt->account.at, rc != 0 ? j->client.error : p.description.at);
+    struct json_out json;
+    json_out_begin(&json);
+    json_out_i64(&json, "issued", jwt->issued_s);
+    json_out_text(&json, "order", jwt->order);
+    const char *subject = arena_print(arena, ACCOUNT_JWT_RESTORE_SUBJECT("%s"), jwt->account.at);
+    int rc = tool_client_ask(&j->client, arena, subject, json_out_end(&json), &pushed_table, &p);
+    json_out_free(&json);
+    if (rc == 0 && (p.code == 0 || p.code == ACCOUNT_JWT_CODE_OLDER)) return 0;
+    const char *failure = rc == E_NOTFOUND
+                              ? "the target needs version 0.4.0 and the resolver `full`"
+                              : j->client.error;
+    return backup_fail(E_DENIED,
+                       "the deletion of account %s was not restored, and no stream: %s. Delete the "
+                       "account in the target, or pass --no-jwts",
+                       jwt->account.at, rc != 0 ? failure : p.description.at);
 }
 
 static int send_jwts(struct job *j)

@@ -1,5 +1,6 @@
 """The `full` and `cache` resolvers."""
 
+import json
 import time
 from pathlib import Path
 
@@ -291,9 +292,41 @@ def test_a_restore_keeps_a_deleted_account_out(env, op, known):
     assert "its 1 streams are left out" in tool(target, "restore")
     assert op.login(target, op.a).api("STREAM.INFO.S")
     assert attempt(op, target, op.b) == "refused"
+    tool(target, "backup")  # It has the operator's request too.
+    third = op.start(env, 1)[0]
+    op.push(third, op.b, issued=issued)
+    tool(third, "restore")
+    assert attempt(op, third, op.b) == "refused"
+    max(Path(env.folder).glob("backup/*.backup")).unlink()
     op.push(target, op.b)
     tool(target, "restore", "--account", op.b.public)
     assert op.login(target, op.b).api("STREAM.INFO.S")
+
+
+def test_a_restored_deletion_needs_the_request_of_the_operator(env, op):
+    nodes = op.start(env, 3)
+    issued, stranger, later = int(time.time()) - 10, nkeys.Key("O"), nkeys.Key("A")
+    for account in (op.a, op.b):
+        op.push(nodes[0], account, issued=issued)
+    op.login(nodes[0], op.b).api("STREAM.CREATE.S", {"name": "S"})
+
+    def order(account, signer=op.key, at=issued):
+        return sign_claims(signer, {"sub": signer.public, "iat": at, "nats": {"accounts": [account.public]}})
+
+    def restore(account, text):
+        body = json.dumps({"issued": issued, "order": text})
+        return op.change(nodes[1], f"BACKUP.{account.public}.DELETED", body)
+
+    assert "lacks the operator's signed request" in restore(op.a, "")
+    assert "no trusted operator" in restore(op.a, order(op.a, signer=stranger))
+    assert "does not cover" in restore(op.a, order(op.b))
+    assert "does not cover" in restore(op.a, order(op.a, at=issued - 1))
+    assert "in use" in restore(op.b, order(op.b))
+    restore(later, "")
+    assert op.push(nodes[0], later, issued=issued - 1) == UPDATED
+    assert {attempt(op, nodes[1], account) for account in (op.a, op.b, later)} == {"accepted"}
+    assert restore(op.a, order(op.a)) == "deleted 1 accounts"
+    assert attempt(op, nodes[1], op.a) == "refused"
 
 
 @pytest.mark.releases_below(5)
