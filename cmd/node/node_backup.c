@@ -285,8 +285,14 @@ static const char *serve_log(struct node_backup *b, const struct message *m)
     struct writer result = {0};
     writer_u8(&result, '+');
     int rc = node_follow_serve(&b->follow, b->node, m->body, &result);
-    if (rc == 0) send_to(b, m->from, m->reply, writer_all(&result));
-    writer_free(&result);
+    struct slice all = writer_take(&result); /* The connection sends it without a copy. */
+    const struct message answer = {.account = b->sub.account,
+                                   .subject = m->reply,
+                                   .body = {(const char *)all.at, all.bytes},
+                                   .owner = all,
+                                   .answer = true};
+    if (rc == 0) sender_answer(m->from, &answer);
+    slice_release(&all);
     return rc == 0 ? "" : "-malformed request";
 }
 

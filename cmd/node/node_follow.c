@@ -3,10 +3,12 @@
 
 #include "cmd/node/node_impl.h"
 #include "raft/catchup/archive_pin.h"
+#include "store/base/entry_header.h"
 #include "store/base/err.h"
 #include "store/state/stream/restore_rules.h"
 
 #define PIECE_BYTES MIB(1)
+#define FEW_ENTRIES 4
 #define NAMES_MAX 2048
 /* Entries that are stamped within this time may yet arrive. */
 #define COMMIT_NS (500 * NS_PER_MS)
@@ -14,11 +16,12 @@
 /* clang-format off */
 const struct wire_field *const follow_request_fields = WIRE_LIST(
     WIRE(U64, follow_request, cluster), WIRE(U64, follow_request, index), WIRE(U64, follow_request, term),
-    WIRE(U64, follow_request, offset), WIRE(U64, follow_request, archived_ns), WIRE(U32, follow_request, named));
+    WIRE(U64, follow_request, offset), WIRE(U64, follow_request, archived_ns), WIRE(U64, follow_request, latest_ns),
+    WIRE(U32, follow_request, named));
 const struct wire_field *const follow_reply_fields = WIRE_LIST(
     WIRE(U8, follow_reply, status), WIRE(BOOL, follow_reply, encrypted), WIRE(U64, follow_reply, cluster),
     WIRE(U64, follow_reply, index), WIRE(U64, follow_reply, term), WIRE(U64, follow_reply, time_ns),
-    WIRE(TEXT32, follow_reply, names), WIRE(TEXT32, follow_reply, entries));
+    WIRE(TEXT32, follow_reply, names), WIRE(REST, follow_reply, entries));
 /* clang-format on */
 
 static void fetched(struct fetch *f)
@@ -72,9 +75,12 @@ put_entries(struct node_follow *f, const struct follow_request *q, log_index las
 {
     struct log *log = f->fetch.log;
     uint64_t skip = q->offset;
+    size_t end = w->bytes + PIECE_BYTES;
+    /* One allocation saves the copies of a growing buffer. */
+    if (last - q->index > FEW_ENTRIES) writer_grow(w, PIECE_BYTES + PIECE_BYTES / 4);
     for (log_index i = q->index + 1; i <= last; i++, skip = 0) {
         bool command = log_type_at(log, i) == LOG_COMMAND;
-        if (w->bytes >= PIECE_BYTES || (command && !load(f, i, last))) return false;
+        if (w->bytes >= end || (command && !load(f, i, last))) return false;
         size_t bytes = command ? f->payload.bytes : 0;
         if (skip == 0) {
             writer_u64(w, log_term_at(log, i));
@@ -92,10 +98,30 @@ put_entries(struct node_follow *f, const struct follow_request *q, log_index las
     return true;
 }
 
+/* A cluster whose volumes were rolled back uses the same terms and indexes again, but at later
+ * times. Returns `other` for such a log. */
+static enum follow_status
+judge_time(struct node_follow *f, const struct follow_request *q, enum follow_status other)
+{
+    struct log *log = f->fetch.log;
+    log_index i = q->index;
+    while (i >= log_first(log) && log_type_at(log, i) != LOG_COMMAND) {
+        i--;
+    }
+    if (i < log_first(log)) return FOLLOW_MORE;
+    if (!load(f, i, i)) return FOLLOW_WAIT;
+    struct reader r = reader_of(f->payload.at, f->payload.bytes);
+    int64_t time_ns = entry_header_get(&r).time_ns;
+    slice_release(&f->payload);
+    /* The time of a series without entries is that of the reply that began it. */
+    return time_ns - (int64_t)COMMIT_NS > q->latest_ns ? other : FOLLOW_MORE;
+}
+
 /* Returns FOLLOW_MORE if the log continues the archive. */
 static enum follow_status
-judge(struct node *n, const struct follow_request *q, struct log *log, bool current)
+judge(struct node_follow *f, struct node *n, const struct follow_request *q, bool current)
 {
+    struct log *log = f->fetch.log;
     enum follow_status other = current ? FOLLOW_BEGIN : FOLLOW_WAIT;
     if (q->cluster == 0 || state_origin_incarnation(n->state, q->cluster) == 0) return other;
     if (q->index > state_at(n->state).index) {
@@ -103,7 +129,8 @@ judge(struct node *n, const struct follow_request *q, struct log *log, bool curr
         bool stale = env_wall_ns(n->o.env) - q->archived_ns > (int64_t)(10 * NS_PER_S);
         return q->index > log_last(log) && stale ? other : FOLLOW_WAIT;
     }
-    return log_term_at(log, q->index) == q->term ? FOLLOW_MORE : other;
+    if (log_term_at(log, q->index) != q->term) return other;
+    return q->latest_ns != 0 ? judge_time(f, q, other) : FOLLOW_MORE;
 }
 
 int node_follow_serve(struct node_follow *f, struct node *n, struct text body, struct writer *out)
@@ -111,7 +138,6 @@ int node_follow_serve(struct node_follow *f, struct node *n, struct text body, s
     struct follow_request q = {0};
     struct reader r = reader_of(body.at, body.bytes);
     struct writer names = {0};
-    struct writer entries = {0};
     wire_get(&r, follow_request_fields, &q);
     if (r.bad || q.archived_ns < 0) return E_MALFORMED;
     if (f->fetch.log == NULL) fetch_init(&f->fetch, archive_pin_log(n->group), fetched);
@@ -122,21 +148,20 @@ int node_follow_serve(struct node_follow *f, struct node *n, struct text body, s
                                  .term = at.term,
                                  .time_ns = env_wall_ns(n->o.env) - (int64_t)COMMIT_NS};
     bool led = group_leader(n->group) != 0 && reply.cluster != 0;
-    reply.status = (uint8_t)judge(n, &q, f->fetch.log, led);
+    reply.status = (uint8_t)judge(f, n, &q, led);
     if (reply.status == FOLLOW_BEGIN) archive_pin_report(n->group, at.index, q.archived_ns);
     if (reply.status == FOLLOW_MORE) {
         archive_pin_report(n->group, q.index, q.archived_ns);
         put_names(n->state, q.named, &names);
-        if (put_entries(f, &q, at.index, &entries)) {
-            bool applied = at.index >= group_committed(n->group);
-            reply.status = led && applied ? FOLLOW_CURRENT : FOLLOW_WAIT;
-        }
     }
     reply.names = writer_all(&names);
-    reply.entries = writer_all(&entries);
+    size_t status_at = out->bytes;
     wire_put(out, follow_reply_fields, &reply);
     writer_free(&names);
-    writer_free(&entries);
+    if (reply.status == FOLLOW_MORE && put_entries(f, &q, at.index, out)) {
+        bool applied = at.index >= group_committed(n->group);
+        out->base[status_at] = led && applied ? FOLLOW_CURRENT : FOLLOW_WAIT;
+    }
     return 0;
 }
 

@@ -21,6 +21,7 @@ struct follow_request {
     log_term term;
     uint64_t offset;     /* The bytes of the next entry that the tool has. */
     int64_t archived_ns; /* The archive has every change up to this time. */
+    int64_t latest_ns;   /* If not 0, the node checks that no entry up to `index` is later. */
     uint32_t named;      /* The highest id of a stream whose name the tool has. */
 };
 

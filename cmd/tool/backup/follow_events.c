@@ -31,8 +31,7 @@ static void put_command(struct writer *w,
                         const struct archived *entry,
                         const struct command *c)
 {
-    bool purges =
-        c->type == COMMAND_STREAM_PURGE || (c->type == COMMAND_PURGE_ON && c->purge.from == 0);
+    bool purges = c->type == COMMAND_STREAM_PURGE;
     bool replaces =
         c->type == COMMAND_RESTORE && c->restore.step == RESTORE_BEGIN && c->restore.stream != 0;
     if (!c->decoded || (!purges && !replaces && c->type != COMMAND_STREAM_DELETE)) return;
@@ -47,6 +46,18 @@ static void put_command(struct writer *w,
     writer_free(&payload);
 }
 
+/* Passes the next command if it only publishes. Decoding it would read each message. */
+static bool skip_publishes(struct reader *commands)
+{
+    struct reader rest = *commands;
+    struct reader fields = reader_sub(&rest, reader_u32(&rest));
+    struct command_tag tag;
+    uint8_t type = entry_get_tag(&fields, &tag);
+    if (rest.bad || (type != COMMAND_PUBLISH && type != COMMAND_RUN)) return false;
+    *commands = rest;
+    return true;
+}
+
 void follow_events_put(struct writer *w, struct record_sealer *s, const struct archived *entry)
 {
     struct reader batches = reader_of(entry->payload.at, entry->payload.bytes);
@@ -54,7 +65,9 @@ void follow_events_put(struct writer *w, struct record_sealer *s, const struct a
     while (!batches.bad && reader_left(&batches) != 0) {
         struct reader commands = reader_sub(&batches, entry_header_get_batch(&batches).bytes);
         struct command c = {0};
-        while (!batches.bad && reader_left(&commands) != 0 && command_next(&commands, &c) == 0) {
+        while (!batches.bad && reader_left(&commands) != 0) {
+            if (skip_publishes(&commands)) continue;
+            if (command_next(&commands, &c) != 0) break;
             put_command(w, s, entry, &c);
             command_free(&c);
         }

@@ -18,23 +18,19 @@
 #include "cmd/node/node_backup.h"
 #include "cmd/node/node_follow.h"
 #include "cmd/tool/backup/follow_events.h"
+#include "cmd/tool/backup/log_appender.h"
 #include "cmd/tool/progress.h"
 #include "cmd/tool/tool_client.h"
 #include "store/base/entry_header.h"
 #include "store/base/err.h"
 
 #define FILE_BYTES MIB(64)
+#define WRITE_BYTES MIB(2)
 #define PAUSE_US 200000
 #define SYNC_MS 500
 #define ANSWER_MS 3000
 #define WAITS_MAX 15 /* Pauses at a node without a leader: longer than an election takes. */
 #define BACKUP_RETRY_MS 10000
-
-struct output {
-    struct env_file *file;
-    uint64_t bytes;
-    struct writer unwritten;
-};
 
 struct follower {
     const struct follow_options *o;
@@ -43,14 +39,14 @@ struct follower {
     struct record_sealer sealer;
     struct tool_client client;
     struct archive_file name; /* Its cluster is 0 until there is a series. */
-    struct output entries, events;
+    struct log_appender entries, events;
     struct archived last;  /* The last entry's index and term, and the latest time. */
     struct writer partial; /* The beginning of the next entry. */
     uint32_t named;
     int64_t durable_ns, synced_ms;
     bool lost;       /* The tool has reported that it has no connection. */
     bool served;     /* A node has served its log. */
-    bool announced;  /* The tool has reported which node it follows. */
+    bool announced;  /* The node has accepted the archive, and the tool has reported that. */
     size_t address;  /* The place of the address that the next login tries first. */
     size_t waits;    /* The answers in a row that brought nothing and were not current. */
     size_t refusals; /* The nodes in a row that could not continue the archive. */
@@ -67,46 +63,37 @@ static void on_signal(int number)
 
 /* ---- files ---- */
 
-static int write_out(struct follower *f, struct output *out)
+/* The events come first, so that a crash repeats one and loses none. */
+static int write_files(struct follower *f, bool sync)
 {
-    const struct env_ops *ops = f->folder.env->ops;
-    if (out->unwritten.bytes == 0) return 0;
-    int rc = ops->file_write(out->file, out->bytes, out->unwritten.base, out->unwritten.bytes);
-    if (rc == 0) rc = ops->file_sync(out->file);
-    out->bytes += out->unwritten.bytes;
-    out->unwritten.bytes = 0;
+    int rc = log_appender_sync(&f->events);
+    if (rc == 0) rc = (sync ? log_appender_sync : log_appender_write)(&f->entries);
     return rc == 0 ? 0 : backup_fail(rc, "cannot write to %s: %s", f->archive.dir, err_text(rc));
 }
 
 static void put_mark(struct follower *f)
 {
     f->last.kind = ARCHIVED_MARK;
-    log_record_file_put(&f->entries.unwritten, &f->sealer, &f->last);
+    log_record_file_put(&f->entries.buffer, &f->sealer, &f->last);
 }
 
-/* The events come first, so that a crash repeats one and loses none. */
 static int sync_files(struct follower *f)
 {
     if (f->entries.file == NULL) return 0;
     if (f->last.time_ns > f->durable_ns) put_mark(f);
-    int rc = write_out(f, &f->events);
-    if (rc == 0) rc = write_out(f, &f->entries);
+    int rc = write_files(f, true);
     f->durable_ns = f->last.time_ns;
     f->synced_ms = progress_now_ms();
     return rc;
 }
 
 /* A file of that name has no entry, or else the archive would not end at its index. */
-static int open_output(struct follower *f, const char *suffix, struct output *out)
+static int open_output(struct follower *f, const char *suffix, struct log_appender *out)
 {
     struct env *env = f->folder.env;
     char path[BACKUP_PATH_BYTES];
-    env->ops->file_close(out->file);
-    out->file = NULL;
-    out->bytes = 0;
     log_archive_path(&f->archive, &f->name, suffix, path);
-    (void)env->ops->unlink(env, path);
-    int rc = env->ops->file_open(env, path, ENV_WRITE | ENV_CREATE, &out->file);
+    int rc = log_appender_open(out, env, path);
     if (rc == 0) rc = env->ops->dir_sync(env, f->archive.dir);
     return rc == 0 ? 0 : backup_fail(rc, "cannot create %s: %s", path, err_text(rc));
 }
@@ -169,8 +156,7 @@ static int begin_series(struct follower *f, const struct follow_reply *reply)
     }
     end_backup(f); /* It may be older than the series. */
     int rc = sync_files(f);
-    f->folder.env->ops->file_close(f->entries.file);
-    f->entries.file = NULL;
+    log_appender_close(&f->entries);
     (void)snprintf(f->name.series, sizeof f->name.series, "%s", backup_folder_name_now(&f->folder));
     f->name.cluster = reply->cluster;
     f->last =
@@ -184,8 +170,12 @@ static void take_entries(struct follower *f, struct text piece)
 {
     size_t taken = 0;
     if (piece.bytes == 0) return;
-    writer_put(&f->partial, piece.at, piece.bytes);
-    for (struct reader r = reader_of(f->partial.base, f->partial.bytes);;) {
+    bool continues = f->partial.bytes != 0;
+    if (continues) {
+        writer_put(&f->partial, piece.at, piece.bytes);
+        piece = writer_all(&f->partial);
+    }
+    for (struct reader r = reader_of(piece.at, piece.bytes);;) {
         struct archived entry = {.index = f->last.index + 1, .term = reader_u64(&r)};
         entry.kind = reader_u8(&r) != 0 ? ARCHIVED_COMMAND : ARCHIVED_PASS;
         entry.payload = reader_text32(&r);
@@ -193,22 +183,31 @@ static void take_entries(struct follower *f, struct text piece)
         struct reader head = reader_of(entry.payload.at, entry.payload.bytes);
         entry.time_ns = entry.kind == ARCHIVED_COMMAND ? entry_header_get(&head).time_ns : 0;
         if (entry.kind == ARCHIVED_COMMAND)
-            follow_events_put(&f->events.unwritten, &f->sealer, &entry);
-        log_record_file_put(&f->entries.unwritten, &f->sealer, &entry);
+            follow_events_put(&f->events.buffer, &f->sealer, &entry);
+        log_record_file_put(&f->entries.buffer, &f->sealer, &entry);
         f->last.index = entry.index;
         f->last.term = entry.term;
         if (entry.time_ns > f->last.time_ns) f->last.time_ns = entry.time_ns;
-        taken = f->partial.bytes - reader_left(&r);
+        taken = piece.bytes - reader_left(&r);
     }
-    f->partial.bytes -= taken;
-    memmove(f->partial.base, f->partial.base + taken, f->partial.bytes);
+    if (continues) {
+        f->partial.bytes -= taken;
+        memmove(f->partial.base, f->partial.base + taken, f->partial.bytes);
+    } else {
+        writer_put(&f->partial, piece.at + taken, piece.bytes - taken);
+    }
 }
 
 /* Leaves the reason for a failure in the client. Errors: E_DENIED, trying again cannot help. */
 static int ask(struct follower *f, struct follow_reply *reply)
 {
-    const struct follow_request request = {f->name.cluster,  f->last.index, f->last.term,
-                                           f->partial.bytes, f->durable_ns, f->named};
+    const struct follow_request request = {.cluster = f->name.cluster,
+                                           .index = f->last.index,
+                                           .term = f->last.term,
+                                           .offset = f->partial.bytes,
+                                           .archived_ns = f->durable_ns,
+                                           .latest_ns = f->announced ? 0 : f->last.time_ns,
+                                           .named = f->named};
     uint8_t body[64];
     struct writer w = writer_over(body, sizeof body);
     struct text answer = {0};
@@ -236,13 +235,13 @@ static int take_reply(struct follower *f, const struct follow_reply *reply)
         return backup_fail(E_KEY, "the node's store is encrypted; give its key with --key-file");
     if (reply->status == FOLLOW_BEGIN) return begin_series(f, reply);
     if (f->name.cluster == 0) return 0;
-    f->named = follow_events_put_names(&f->events.unwritten, &f->sealer, reply->names, f->named);
+    f->named = follow_events_put_names(&f->events.buffer, &f->sealer, reply->names, f->named);
     take_entries(f, reply->entries);
     if (reply->status == FOLLOW_CURRENT && reply->time_ns > f->last.time_ns)
         f->last.time_ns = reply->time_ns;
     if (f->entries.bytes >= FILE_BYTES && f->last.index != f->name.after) return begin_file(f);
-    bool due = progress_now_ms() - f->synced_ms >= SYNC_MS || f->entries.unwritten.bytes > MIB(8);
-    return due ? sync_files(f) : 0;
+    if (progress_now_ms() - f->synced_ms >= SYNC_MS) return sync_files(f);
+    return f->entries.buffer.bytes >= WRITE_BYTES ? write_files(f, false) : 0;
 }
 
 static void leave_node(struct follower *f)
@@ -279,7 +278,8 @@ static int follow(struct follower *f)
         if (failed == E_DENIED && !f->served) return backup_fail(failed, "%s", f->client.error);
         if (failed != 0 && !f->lost) (void)backup_fail(0, "%s; trying again", f->client.error);
         if (failed != 0) leave_node(f);
-        if (failed == 0 && reply.status != FOLLOW_WAIT && !f->announced) {
+        if (failed == 0 && (reply.status != FOLLOW_WAIT || reply.entries.bytes != 0) &&
+            !f->announced) {
             printf("Following the log of %s\n", f->client.host);
             f->announced = true;
         }
@@ -327,10 +327,8 @@ int follow_log_run(const struct follow_options *o)
     if (rc == 0) rc = follow(&f);
     end_backup(&f);
     tool_client_close(&f.client);
-    f.folder.env->ops->file_close(f.entries.file);
-    f.folder.env->ops->file_close(f.events.file);
-    writer_free(&f.entries.unwritten);
-    writer_free(&f.events.unwritten);
+    log_appender_close(&f.entries);
+    log_appender_close(&f.events);
     writer_free(&f.partial);
     cipher_sealer_close(&f.sealer.sealer);
     log_archive_close(&f.archive);
