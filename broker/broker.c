@@ -14,7 +14,7 @@
 #include "broker/js/common/js.h"
 #include "broker/js/consumer/deliver_ahead.h"
 #include "broker/js/engine.h"
-#include "broker/js/policy_vote.h"
+#include "broker/js/common/policy_vote.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish.h"
 #include "broker/lame_duck.h"

@@ -40,7 +40,7 @@
 #include "broker/js/consumer/watchdog.h"
 #include "broker/js/engine_accounts.h"
 #include "broker/js/engine_frames.h"
-#include "broker/js/policy_vote.h"
+#include "broker/js/common/policy_vote.h"
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/fast.h"

@@ -11,6 +11,7 @@
 #include "broker/monitor/status/policy_report.h"
 #include "store/base/duration.h"
 #include "store/messages/store_prepare.h"
+#include "store/state/config/stream_rules.h"
 
 #define AGES_MAX 16
 
@@ -41,7 +42,7 @@ static int64_t count_older(const struct stream *s, int64_t time_ns)
 static void write_stream(struct policyz *z, const struct stream *s, struct json_out *j)
 {
     struct store_counts counts = store_stream_totals(s->store);
-    json_out_bool(j, "sealed", s->config.sealed);
+    json_out_bool(j, "exempt", s->config.sealed || stream_rules_no_input(&s->config));
     json_out_u64(j, "messages", counts.msgs);
     json_out_u64(j, "bytes", counts.bytes);
     json_out_u64(j, "subjects", store_subject_count(s->store));

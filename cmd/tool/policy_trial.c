@@ -136,7 +136,7 @@ static void choose(const struct policy_set *set, const json_t *asset, struct pol
 {
     struct text acks = policy_text_in(asset, "ack_policy");
     struct stream_config stream = {.name = policy_text_in(asset, "stream"),
-                                   .sealed = json_is_true(json_object_get(asset, "sealed"))};
+                                   .sealed = json_is_true(json_object_get(asset, "exempt"))};
     struct consumer_config consumer = {.name = policy_text_in(asset, "consumer"),
                                        .sourcing =
                                            json_is_true(json_object_get(asset, "sourcing"))};

@@ -1,9 +1,9 @@
 /* api_account.c - $JS.API.INFO (5.2). */
-#include "broker/account/nkey.h"
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/runtime.h"
-#include "store/state/stream/account_jwt.h"
+#include "broker/js/common/policy_vote.h"
+#include "store/state/common/policies.h"
 #include "store/state/stream/backup.h"
 
 static void account_limits(const struct account_limits *l, struct json_out *j)
@@ -97,12 +97,14 @@ struct restorable_body {
     struct text account, stream;
     uint64_t last_seq;   /* The stream's last message in the backup, */
     int64_t consumer_ns; /* and the time at which its newest consumer was created. */
+    bool policies;       /* The answer is to have the rules that are in effect. */
 };
 static const struct json_in_field restorable_fields[] = {
     JSON_IN(restorable_body, account, TEXT),
     JSON_IN(restorable_body, stream, TEXT),
     JSON_IN(restorable_body, last_seq, U64),
     JSON_IN(restorable_body, consumer_ns, I64),
+    JSON_IN(restorable_body, policies, BOOL),
 };
 
 /* Writes how many of the backup's messages and durable consumers the stream has. */

@@ -1,6 +1,6 @@
 #include "broker/monitor/status/policy_report.h"
 
-#include "broker/js/policy_vote.h"
+#include "broker/js/common/policy_vote.h"
 #include "broker/monitor/monitor.h"
 #include "store/state/common/policies.h"
 

@@ -13,7 +13,9 @@
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/kv/kv.h"
+#include "store/state/config/stream_rules.h"
 #include "store/state/stream/backup.h"
+#include "store/state/stream/restore_rules.h"
 
 #define CACHE_BYTES MIB(16)
 #define BUDGET_BYTES MIB(128)
@@ -225,7 +227,12 @@ struct writer backup_view_config(const struct stream *s)
     struct json_out j;
     json_out_init(&j, &w, false);
     stream_config_encode(&s->config, &j, NULL);
-    return w;
+    if (!stream_rules_no_input(&s->config)) return w;
+    struct writer marked = {0};
+    writer_put(&marked, RESTORE_RULES_NO_SUBJECTS, strlen(RESTORE_RULES_NO_SUBJECTS));
+    writer_put(&marked, w.base + 1, w.bytes - 1);
+    writer_free(&w);
+    return marked;
 }
 
 static int put_messages(struct stream *s, struct backup_sink *sink)

@@ -14,20 +14,24 @@
 #include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/follow_replay.h"
 #include "cmd/tool/backup/restore_kept.h"
+#include "cmd/tool/backup/restore_limits.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/restore_client.h"
 #include "store/base/err.h"
 #include "store/base/json_in.h"
 #include "store/state/config/fields.h"
+#include "store/state/config/stream_rules.h"
 #include "store/state/stream/account_jwt.h"
 #include "store/state/stream/backup.h"
 
 #define WAIT_MS 60000
+#define VOTE_TRIES 30 /* A cluster that has just started needs a moment to adopt its policies. */
+#define VOTE_PAUSE_US 100000
 
 static const char usage[] =
-    "usage: gannet restore --dir DIR [--name NAME | --until TIME] [--account NAME]...\n"
+    "usage: gannet restore --dir DIR [--name NAME] [--until TIME] [--account NAME]...\n"
     "                      [--stream NAME]... [--as NAME] [--replace | --resume] [--no-jwts]\n"
-    "                      [--server URL] [login options]\n"
+    "                      [--trim] [--server URL] [login options]\n"
     "Restores a backup, or the state of any time, into a running cluster. Without --stream or\n"
     "--replace, its accounts must have no streams yet.\n";
 
@@ -36,7 +40,7 @@ struct job {
     const char *dir, *name, *key_file;
     const char *until, *as;
     struct command_line_list accounts, streams;
-    bool resume, no_jwts, replace;
+    bool resume, no_jwts, replace, trim;
     bool damaged;    /* The archive of the log ended at damage. */
     size_t replaced; /* Streams of the target that the restore deletes. */
     struct backup_folder folder;
@@ -56,7 +60,8 @@ struct target {
     int64_t created; /* 0 if the stream is absent or unfinished. */
     bool jetstream;
     bool counted; /* `messages` and `consumers` are those of the backup that the stream has. */
-    struct text error;
+    bool policies_differ; /* The node's config has other policies than those in effect. */
+    struct text policies, error;
 };
 static const struct json_in_field target_fields[] = {
     JSON_IN(target, level, U64),        JSON_IN(target, streams, U64),
@@ -64,6 +69,7 @@ static const struct json_in_field target_fields[] = {
     JSON_IN(target, error, RAW),        JSON_IN(target, counted, BOOL),
     JSON_IN(target, all_messages, U64), JSON_IN(target, all_consumers, U64),
     JSON_IN(target, messages, U64),     JSON_IN(target, consumers, U64),
+    JSON_IN(target, policies, TEXT),    JSON_IN(target, policies_differ, BOOL),
 };
 static const struct json_in_table target_table = JSON_IN_TABLE(target, target_fields);
 
@@ -96,6 +102,18 @@ static struct text target_name(const struct job *j, const struct stream *s)
     return j->as != NULL ? text_of(j->as) : s->config.name;
 }
 
+static int ask(struct job *j, struct text body, struct target *out)
+{
+    *out = (struct target){0};
+    int rc = tool_client_ask(&j->client, &j->folder.arena, "$JS.API.ACCOUNT.RESTORABLE", body,
+                             &target_table, out);
+    if (rc == 0 && out->error.bytes == 0) return 0;
+    return backup_fail(E_DENIED,
+                       "%s. The user must be in the system account, and the cluster must "
+                       "have a leader and run a version that has this command",
+                       rc != 0 ? j->client.error : out->error.at);
+}
+
 static int ask_target(struct job *j, const struct stream *s, struct target *out)
 {
     struct json_out json;
@@ -106,15 +124,40 @@ static int ask_target(struct job *j, const struct stream *s, struct target *out)
         json_out_u64(&json, "last_seq", stream_counts(s).last);
         json_out_i64(&json, "consumer_ns", restore_kept_newest_consumer(s));
     }
-    *out = (struct target){0};
-    int rc = tool_client_ask(&j->client, &j->folder.arena, "$JS.API.ACCOUNT.RESTORABLE",
-                             json_out_end(&json), &target_table, out);
+    int rc = ask(j, json_out_end(&json), out);
     json_out_free(&json);
-    if (rc == 0 && out->error.bytes == 0) return 0;
-    return backup_fail(E_DENIED,
-                       "%s. The user must be in the system account, and the cluster must "
-                       "have a leader and run a version that has this command",
-                       rc != 0 ? j->client.error : out->error.at);
+    return rc;
+}
+
+static int ask_policies(struct job *j, struct policy_set *out)
+{
+    struct target t = {.policies_differ = j->level >= LEVEL_POLICIES};
+    for (int tries = 0; t.policies_differ && tries < VOTE_TRIES; tries++) {
+        if (tries != 0) (void)usleep(VOTE_PAUSE_US);
+        int rc = ask(j, TEXT("{\"policies\":true}"), &t);
+        if (rc != 0) return rc;
+    }
+    if (policy_set_read(t.policies, out) == 0) return 0;
+    return backup_fail(E_VERSION, "the target's policies need a later version of this tool");
+}
+
+static int check_limits(struct job *j)
+{
+    struct policy_set policies = {0};
+    int64_t now_ns = env_wall_ns(j->folder.env);
+    bool lowered = false;
+    if (j->as != NULL) return 0;
+    int rc = ask_policies(j, &policies);
+    for (size_t i = 0; rc == 0 && i < j->view.count; i++) {
+        lowered |= restore_limits_lowered(j->view.streams[i], &policies, now_ns);
+        restore_limits_warn(j->view.streams[i], &policies, now_ns);
+    }
+    policy_set_free(&policies);
+    if (!lowered || j->trim) return rc;
+    return backup_fail(
+        E_DENIED, "the target would delete restored messages, because its policies differ from "
+                  "the backup's. Correct its policies, restore a --stream with --as, or accept "
+                  "the loss with --trim");
 }
 
 static int check_kept(struct job *j, struct stream *s)
@@ -267,6 +310,7 @@ static int prepare(struct job *j)
     if (rc == 0) rc = check_names(j);
     if (rc == 0) rc = connect_target(j);
     if (rc == 0) rc = plan(j);
+    if (rc == 0) rc = check_limits(j);
     if (rc == 0) rc = confirm_loss(j);
     return rc == 0 && j->replaced != 0 ? connect_target(j) : rc; /* The user may have taken long. */
 }
@@ -352,6 +396,13 @@ static struct writer config_beside(const struct stream *s, const char *name)
     c->subject_count = c->mirror_count = c->source_count = 0;
     c->transform_count = c->republish_count = 0;
     c->retention = RETENTION_LIMITS;
+    c->metadata = TEXT(""); /* It may have settings that delete messages. */
+    /* A policy may have kept more than the client's limits allow. */
+    c->max_msgs = s->config.max_msgs;
+    c->max_msgs_per_subject = s->config.max_msgs_per_subject;
+    int64_t bytes = (int64_t)stream_counts(s).bytes;
+    if (c->max_bytes > 0 && c->max_bytes < bytes) c->max_bytes = bytes;
+    c->discard_new_per_subject = false;
     c->max_age_ns = c->subject_delete_marker_ttl_ns = 0;
     c->mirror_direct = c->allow_msg_ttl = c->allow_msg_schedules = false;
     return backup_view_config(&copy);
@@ -383,12 +434,14 @@ static int send_stream(struct job *j, struct stream *s)
     struct writer config = j->as != NULL ? config_beside(s, name) : backup_view_config(s);
     struct writer limits = {0};
     if (j->level >= LEVEL_RESTORE_AS_STORED) entry_put_limits(&limits, &source_limits);
-    struct restore_request request = {.stream = name,
-                                      .config = writer_all(&config),
-                                      .account = s->account,
-                                      .replaces = live.created,
-                                      .no_subjects = j->as != NULL,
-                                      .limits = writer_all(&limits)};
+    struct restore_request request = {
+        .stream = name,
+        .config = writer_all(&config),
+        .account = s->account,
+        .replaces = live.created,
+        .no_subjects = j->as != NULL ||
+                       (stream_rules_no_input(&s->config) && j->level >= LEVEL_RESTORE_BESIDE),
+        .limits = writer_all(&limits)};
     j->client.error[0] = '\0';
     int rc = restore_client_begin(&j->restore, &j->client, &request);
     if (rc == 0) rc = send_records(j, s);
@@ -451,6 +504,8 @@ static bool read_words(struct job *j, int argc, char **argv)
          .text = &j->as},
         {"--replace", NULL, "replace a stream that the target has, after saying what is lost",
          .on = &j->replace},
+        {"--trim", NULL, "go on although the target's policies or their absence delete restored messages",
+         .on = &j->trim},
         {"--no-jwts", NULL, "do not push the account JWTs that the backup has", .on = &j->no_jwts},
         {"--resume", NULL, "continue an interrupted restore: keep the streams that it completed",
          .on = &j->resume},

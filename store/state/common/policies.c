@@ -4,6 +4,7 @@
 
 #include "store/base/err.h"
 #include "store/state/common/state_types.h"
+#include "store/state/config/stream_rules.h"
 
 #define MEMBER_BYTES 9 /* Of command_policies.members. */
 #define VOTE_BYTES 16
@@ -59,20 +60,23 @@ bool policies_vote(struct state *s, const struct command_policies *c)
 
 /* ---- effective configs ---- */
 
+static const struct policy_set no_policies;
+
 /* A restore has no limits until it is complete. */
 void policies_choose(const struct stream *s,
                      const struct consumer_config *consumer,
                      struct policy_choice *out)
 {
-    static const struct policy_set none;
-    policy_choose(s->apply->restoring ? &none : &s->state->policies.set, s->account, &s->config,
-                  consumer, out);
+    bool exempt = s->apply->restoring || (consumer == NULL && stream_rules_no_input(&s->config));
+    policy_choose(exempt ? &no_policies : &s->state->policies.set, s->account, &s->config, consumer,
+                  out);
 }
 
 bool policies_lay_stream(const struct state *s, struct text account, struct stream_config *c)
 {
     struct policy_choice choice;
-    policy_choose(&s->policies.set, account, c, NULL, &choice);
+    policy_choose(stream_rules_no_input(c) ? &no_policies : &s->policies.set, account, c, NULL,
+                  &choice);
     return policy_lay_stream(&choice, c);
 }
 

@@ -360,3 +360,8 @@ uint8_t stream_rules_level(const struct stream_config *c)
     }
     return level;
 }
+
+bool stream_rules_no_input(const struct stream_config *c)
+{
+    return c->subject_count == 0 && c->mirror_count == 0 && c->source_count == 0;
+}

@@ -25,3 +25,6 @@ bool stream_rules_consumer(const struct stream_source *s,
 bool stream_rules_round(const struct stream_config *c, const struct stream_source *back);
 /* The feature level that it needs (level.h). */
 uint8_t stream_rules_level(const struct stream_config *c);
+/* Returns true if the stream has no subject, mirror or source. Only `gannet restore --as` makes such
+ * a stream, and policies leave its messages alone. */
+bool stream_rules_no_input(const struct stream_config *c);

@@ -17,6 +17,7 @@
 #include "store/base/err.h"
 #include "store/base/limits.h"
 #include "store/state/common/apply_result.h"
+#include "store/state/common/policies.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
 #include "store/state/consumer/consumer_row.h"
@@ -69,6 +70,8 @@ static bool decode(struct apply *a, struct text json, struct stream_config *out)
     int rc = as_stored ? restore_rules_decode_stream(json, out, &error)
                        : stream_config_decode(json, out, &error);
     if (rc != 0) (void)apply_config_error(a, &error);
+    if (state_level(a->state) >= LEVEL_RESTORE_BESIDE && text_starts(json, TEXT(RESTORE_RULES_NO_SUBJECTS)))
+        out->subject_count = 0;
     return rc == 0;
 }
 
@@ -102,6 +105,9 @@ static void restore_begin(struct apply *a, const struct command_restore *c)
     if (old != NULL) {
         apply_refuse(a, JS_STREAM_NAME_EXIST_RESTORE_FAILED);
     } else if (restore_rules_admit_stream(a, c->account, &config, c->flags) == 0) {
+        struct stream_config laid = config;
+        (void)policies_lay_stream(a->state, c->account, &laid);
+        config.max_msgs_per_subject = laid.max_msgs_per_subject; /* It may apply while it fills. */
         config.name = name;
         hold(a->state, &config);
         struct stream *s = apply_stream_make(a->state, c->account, &config);
@@ -396,13 +402,25 @@ static void take_place(struct state *state, struct stream *s, const struct strea
     }
 }
 
+/* A mirror that has outlived its origin could not take new messages under sequences that it has. */
+static void skip_mirrored(struct stream *s)
+{
+    const struct account *account = s->apply->account;
+    for (size_t i = 0; i < account->stream_count; i++) {
+        const struct stream *other = account->streams[i];
+        const struct stream_source *mirror = other->config.mirror;
+        if (other->config.mirror_count != 0 && mirror->external_count == 0 &&
+            text_equal(mirror->name, s->config.name) && other->apply->sources[0].origin != 0 &&
+            stream_counts(other).last > stream_counts(s).last)
+            store_skip_to(s->store, stream_counts(other).last);
+    }
+}
+
 /* Consumers came after their messages or before: what they still want is counted now. */
 static void restore_finish(struct apply *a, struct stream *s, struct text json)
 {
     struct stream_config config;
     if (!decode(a, json, &config)) return;
-    if (state_level(a->state) >= LEVEL_RESTORE_BESIDE && text_starts(json, TEXT(RESTORE_RULES_NO_SUBJECTS)))
-        config.subject_count = 0;
     bool replaces = !text_equal(config.name, s->config.name);
     if (replaces && (state_level(a->state) < LEVEL_RESTORE_BESIDE ||
                      !text_equal(replacement_name(&config), s->config.name))) {

@@ -44,7 +44,7 @@ int restore_rules_admit_consumers(struct apply *a,
                                   const struct stream *s,
                                   const struct stream_config *config);
 
-/* Begins the final config of a stream that is not to get its name as its subject. */
+/* Begins the config of a stream that is not to get its name as its subject. */
 #define RESTORE_RULES_NO_SUBJECTS "{\"subjects\":[],"
 /* Ends the name that a stream has until it is complete and replaces another. */
 #define RESTORE_RULES_REPLACEMENT "~replacement"

@@ -1,6 +1,6 @@
 /* ocis_year_test.c - a year of an ocis that restarts every day, with the profile and one retention
  * rule. The clock jumps in steps of six hours. */
-#include "broker/js/policy_vote.h"
+#include "broker/js/common/policy_vote.h"
 #include "cmd/conf/conf_policies.h"
 #include "tests/unit/broker/js/js_world.h"
 

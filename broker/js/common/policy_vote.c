@@ -1,4 +1,4 @@
-#include "broker/js/policy_vote.h"
+#include "broker/js/common/policy_vote.h"
 
 #include "broker/js/common/runtime.h"
 #include "raft/propose.h"
