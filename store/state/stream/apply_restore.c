@@ -387,8 +387,7 @@ static void take_place(struct state *state, struct stream *s, const struct strea
     CHECK(old != s && s->apply->restoring);
     /* Clients and mirrors know the sequences of the replaced stream, so none is used again. A
      * mirror has its origin's sequences, and copies those messages again. */
-    if (old != NULL && old->created_ns == s->created_ns && config->mirror_count == 0 &&
-        stream_counts(old).last > stream_counts(s).last)
+    if (old != NULL && config->mirror_count == 0 && stream_counts(old).last > stream_counts(s).last)
         store_skip_to(s->store, stream_counts(old).last);
     if (old != NULL) apply_stream_drop(state, old);
     /* The watcher knows streams and consumers by their names, so it gets them as new ones. */
@@ -428,6 +427,8 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
     } else if (restore_rules_admit_stream(a, s->account, &config, s->apply->restore_flags) == 0 &&
                restore_rules_admit_consumers(a, s, &config) == 0) {
         if (replaces) take_place(a->state, s, &config);
+        if (state_level(a->state) >= LEVEL_SOURCE_HISTORY && config.mirror_count == 0)
+            skip_mirrored(s);
         s->apply->restoring = false;
         s->apply->restore_flags = 0;
         /* apply_stream_change sweeps only a stream whose retention changes. */

@@ -82,6 +82,37 @@ void sources_free(struct stream *s)
     }
 }
 
+/* ---- former positions ---- */
+
+static void former_erase(struct stream_apply *apply, size_t index)
+{
+    source_history_free(&apply->former[index].history);
+    apply->former_count--;
+    memmove(apply->former + index, apply->former + index + 1,
+            (apply->former_count - index) * sizeof *apply->former);
+}
+
+static struct source_former *former_find(const struct stream_apply *apply, uint64_t identity)
+{
+    for (size_t i = 0; i < apply->former_count; i++) {
+        if (apply->former[i].identity == identity) return &apply->former[i];
+    }
+    return NULL;
+}
+
+static void former_put(struct stream_apply *apply, struct source_former position)
+{
+    struct source_former *former = former_find(apply, position.identity);
+    if (former == NULL) {
+        if (apply->former_count == FORMER_MAX) former_erase(apply, 0);
+        apply->former = check_realloc(apply->former, (apply->former_count + 1) * sizeof position);
+        former = &apply->former[apply->former_count++];
+    } else {
+        source_history_free(&former->history);
+    }
+    *former = position;
+}
+
 /* ---- readers of an origin ---- */
 
 /* A sealed stream never copies again, so it is no reader. */
@@ -181,6 +212,31 @@ static void resume_in_restored(struct source_apply *source, struct stream *origi
     if (start < source->seq) source->seq = start;
 }
 
+/* An application may create a deleted origin again before the operator restores it. So a source
+ * keeps its position in the lost origin as a former one, and forgets its history. Returns true if
+ * the position that it had kept belongs to this origin; it then has that position and history. */
+static bool exchange_origin(struct source_apply *source, const struct stream *origin)
+{
+    struct stream_apply *apply = source->stream->apply;
+    uint64_t identity = stream_rules_identity(source->config);
+    struct source_former lost = {XXH3_64bits(&identity, sizeof identity), 0, source->seq,
+                                 source->history};
+    struct source_former *kept = former_find(apply, lost.identity);
+    bool returns = kept != NULL && kept->history.created_ns == origin->created_ns;
+    source->history = (struct source_history){0};
+    if (returns) {
+        source->seq = kept->seq;
+        source->history = kept->history;
+        kept->history = (struct source_history){0};
+    }
+    if (lost.seq != 0 && lost.history.created_ns != 0 && source->stream->config.mirror_count == 0) {
+        former_put(apply, lost);
+    } else {
+        source_history_free(&lost.history);
+    }
+    return returns;
+}
+
 void source_attach(struct source_apply *source, struct stream *origin)
 {
     struct stream *s = source->stream;
@@ -191,8 +247,8 @@ void source_attach(struct source_apply *source, struct stream *origin)
     bool beyond = source->seq > stream_counts(origin).last && !stream_restoring(origin);
     bool restored = source->origin == 0 && source->seq != 0 && !beyond;
     bool same = source->history.created_ns == origin->created_ns;
+    if (!same && !restored) same = exchange_origin(source, origin);
     bool timed = source->history.until_ns != 0 && s->config.mirror_count == 0;
-    if (!same && !restored) source_history_free(&source->history);
     if (timed && (same || restored)) {
         resume_in_restored(source, origin);
     } else if (source->origin != 0 || beyond) {
@@ -261,35 +317,6 @@ void sources_attach_readers(struct stream *origin)
 }
 
 /* ---- updates ---- */
-
-static void former_erase(struct stream_apply *apply, size_t index)
-{
-    source_history_free(&apply->former[index].history);
-    apply->former_count--;
-    memmove(apply->former + index, apply->former + index + 1,
-            (apply->former_count - index) * sizeof *apply->former);
-}
-
-static struct source_former *former_find(const struct stream_apply *apply, uint64_t identity)
-{
-    for (size_t i = 0; i < apply->former_count; i++) {
-        if (apply->former[i].identity == identity) return &apply->former[i];
-    }
-    return NULL;
-}
-
-static void former_put(struct stream_apply *apply, struct source_former position)
-{
-    struct source_former *former = former_find(apply, position.identity);
-    if (former == NULL) {
-        if (apply->former_count == FORMER_MAX) former_erase(apply, 0);
-        apply->former = check_realloc(apply->former, (apply->former_count + 1) * sizeof position);
-        former = &apply->former[apply->former_count++];
-    } else {
-        source_history_free(&former->history);
-    }
-    *former = position;
-}
 
 struct stream_transform source_shown(const struct stream_source *c)
 {
