@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/tool/backup/log_archive.h"
 #include "store/base/err.h"
 
 struct history {
@@ -86,20 +87,39 @@ void backup_history_describe(struct backup_folder *f,
 
 /* Returns why the newest backup does not supersede the other, or NULL if it does. */
 static const char *why_kept(const struct backup_view *v,
+                            const struct log_archive *archive,
                             const struct backup_list *newest,
                             const struct backup_list *other)
 {
     const struct backup_contents *now = &newest->contents;
     const struct backup_contents *then = &other->contents;
     if (then->cluster_id.bytes == 0) return "it cannot be read";
+    /* The log after a backup without streams may hold all data of its cluster. */
+    bool empty = then->streams == 0 && log_archive_continuing(archive, other) == archive->count;
+    if (!empty && !same_cluster(v, other)) return "it is of another cluster";
     if (then->streams == 0) return NULL;
-    if (!same_cluster(v, other)) return "it is of another cluster";
     if (newest->index < other->index) return "the cluster now has an older state";
     /* Stream ids ascend, so a stream with an id up to that one has existed ever since. */
     if (now->streams == 0 || now->first_stream > then->last_stream)
         return "the cluster has none of its streams any more";
     if (now->messages == 0 && then->messages != 0) return "the cluster has no messages any more";
     return NULL;
+}
+
+/* Returns true if the archive begins anew with the newest backup. After a failover, its earlier
+ * part may have the only copy of the last writes. */
+static bool follows_gap(const struct log_archive *archive,
+                        const struct history *h,
+                        const struct backup_list *newest)
+{
+    size_t file = log_archive_continuing(archive, newest);
+    if (file == archive->count) return false;
+    const char *series = archive->files[file].series;
+    for (size_t i = 0; i < h->count; i++) {
+        if (strcmp(h->at[i].name, series) >= 0 && strcmp(h->at[i].name, newest->name) < 0)
+            return false;
+    }
+    return strcmp(archive->files[0].series, series) != 0;
 }
 
 int backup_history_prune(struct backup_folder *f,
@@ -111,12 +131,14 @@ int backup_history_prune(struct backup_folder *f,
     /* Backups without messages do not count against those that have some. */
     size_t newer = 1;
     size_t newer_with_messages = newest->contents.messages != 0;
-    int rc = 0;
+    struct log_archive archive;
+    int rc = log_archive_open(&archive, f);
+    bool after_gap = follows_gap(&archive, &h, newest);
     for (size_t i = h.count; keep != 0 && rc == 0 && i-- > 0;) {
         const struct backup_list *other = &h.at[i];
         /* After a clock was set back, the newest backup does not have the last name. */
         if (strcmp(other->name, newest->name) == 0) continue;
-        const char *why = why_kept(v, newest, other);
+        const char *why = why_kept(v, &archive, newest, other);
         if (why != NULL) {
             (void)backup_fail(0,
                               "backup %s is kept because %s; if you do not need it, delete "
@@ -125,7 +147,7 @@ int backup_history_prune(struct backup_folder *f,
             continue;
         }
         bool has_messages = other->contents.messages != 0;
-        if ((has_messages ? newer_with_messages : newer) >= keep)
+        if (!after_gap && (has_messages ? newer_with_messages : newer) >= keep)
             rc = backup_folder_delete(f, other->name);
         newer++;
         newer_with_messages += has_messages;

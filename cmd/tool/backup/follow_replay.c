@@ -47,6 +47,7 @@ void follow_replay_print_spans(struct log_archive *a, FILE *to)
     struct backup_names names = {0};
     struct backup_list list;
     size_t printed = 0; /* The end of the last series that was printed. */
+    (void)log_archive_check_files(a);
     if (backup_folder_names(a->folder, &names) != 0) return;
     for (size_t at = 0; next_backup(a, &names, &at, &list);) {
         size_t first = log_archive_continuing(a, &list);
@@ -69,12 +70,15 @@ static int refuse_time(struct log_archive *a, const char *why, const char *until
     return rc;
 }
 
-/* Loads the newest backup from before the time that the archive continues. */
+/* Loads the newest backup from before the time that the archive continues, unless the user has
+ * named one that is loaded already. */
 static bool choose_backup(const struct log_archive *a, int64_t until_ns, struct backup_list *out)
 {
     struct backup_names names = {0};
     struct backup_list list;
     bool found = false;
+    if (out->name != NULL)
+        return out->time_ns < until_ns && log_archive_continuing(a, out) != a->count;
     if (backup_folder_names(a->folder, &names) != 0) return false;
     for (size_t at = 0; next_backup(a, &names, &at, &list);) {
         if (list.time_ns >= until_ns) continue;
@@ -82,6 +86,25 @@ static bool choose_backup(const struct log_archive *a, int64_t until_ns, struct 
         found = true;
     }
     return found;
+}
+
+/* The tool also follows a cluster that was formed again on empty disks. The latest state is then
+ * that one's, although the user probably wants the lost cluster's. */
+static int
+check_latest(const struct log_archive *a, const struct backup_list *chosen, size_t streams)
+{
+    struct backup_names names = {0};
+    struct backup_list list;
+    const char *other = NULL;
+    int rc = backup_folder_names(a->folder, &names);
+    for (size_t at = 0; next_backup(a, &names, &at, &list);) {
+        if (!text_equal(list.contents.cluster_id, chosen->contents.cluster_id)) other = list.name;
+    }
+    if (other == NULL) return rc;
+    return backup_fail(streams == 0 ? E_INVAL : 0,
+                       "the folder has followed several clusters%s. For the last state of the one "
+                       "before, add --name %s",
+                       streams == 0 ? ", and the latest has no streams" : "", other);
 }
 
 /* ---- replaying ---- */
@@ -175,7 +198,9 @@ static int rebuild(struct replay *r, const char *until, bool *damaged)
     bool latest = r->until_ns == INT64_MAX;
     node_id cluster = a->files[log_archive_continuing(a, r->list)].cluster;
     int rc = log_archive_unlock(a, false);
-    if (rc == 0) rc = backup_folder_check(a->folder, r->list);
+    if (rc == 0 && backup_folder_check(a->folder, r->list) != 0)
+        return backup_fail(E_CORRUPT,
+                           "to replay the log from an older backup, give it with --name");
     if (rc == 0) rc = backup_view_open_copy(r->view, a->folder, r->list);
     if (rc != 0) return rc;
     if (state_origin_incarnation(r->view->state, cluster) == 0)
@@ -199,6 +224,7 @@ int follow_replay_open(struct backup_view *v,
 {
     struct log_archive a;
     struct replay r = {.archive = &a, .view = v, .list = list, .until_ns = INT64_MAX};
+    bool named = list->name != NULL;
     int rc = log_archive_open(&a, f);
     if (rc != 0) return rc;
     if (strcmp(until, FOLLOW_REPLAY_LATEST) != 0 &&
@@ -208,9 +234,11 @@ int follow_replay_open(struct backup_view *v,
                          "2027-01-02T03:04:05Z, or " FOLLOW_REPLAY_LATEST,
                          until);
     } else if (!choose_backup(&a, r.until_ns, list)) {
-        rc = refuse_time(&a, "is not in the archive", until);
+        rc = refuse_time(
+            &a, named ? "is not in the archive after that backup" : "is not in the archive", until);
     } else {
         rc = rebuild(&r, until, damaged);
+        if (rc == 0 && !named && r.until_ns == INT64_MAX) rc = check_latest(&a, list, v->count);
     }
     log_archive_close(&a);
     return rc;
@@ -221,5 +249,6 @@ int follow_replay_verify(struct backup_folder *f, const struct backup_list *list
     struct log_archive a;
     struct replay r = {.archive = &a, .list = list, .until_ns = INT64_MAX};
     int rc = log_archive_open(&a, f);
-    return rc != 0 || log_archive_continuing(&a, list) == a.count ? rc : replay_series(&r);
+    if (rc == 0 && log_archive_continuing(&a, list) != a.count) rc = replay_series(&r);
+    return rc == 0 ? log_archive_check_files(&a) : rc;
 }

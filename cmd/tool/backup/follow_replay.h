@@ -11,9 +11,9 @@
 const char *follow_replay_time(struct arena *a, int64_t ns);
 /* Prints the spans of time that can be restored. */
 void follow_replay_print_spans(struct log_archive *a, FILE *to);
-/* Opens a view of the state just before the time, which is in RFC 3339 or FOLLOW_REPLAY_LATEST, and
- * loads the backup that it began with. For the latest state, damage sets *damaged and ends the
- * replay. The view must be closed even if this fails. */
+/* Opens a view of the state just before the time, which is in RFC 3339 or FOLLOW_REPLAY_LATEST. It
+ * begins with the backup in *list, or loads one into a zeroed *list. For the latest state, damage
+ * sets *damaged and ends the replay. The view must be closed even if this fails. */
 NODISCARD int follow_replay_open(struct backup_view *v,
                                  struct backup_folder *f,
                                  const char *until,

@@ -7,6 +7,7 @@
 
 #include "cmd/common/store_key.h"
 #include "store/base/err.h"
+#include "store/base/file.h"
 
 #define NAME_FORMAT "%s-%016" PRIx64 "-%020" PRIu64
 
@@ -94,6 +95,24 @@ void log_archive_last(const struct log_archive *a, size_t i, struct archived *la
             .kind = record.kind, .index = record.index, .term = record.term, .time_ns = time_ns};
     }
     log_record_file_close(&file);
+}
+
+/* Pruning deletes the events first, and a crash of the writer can leave only an empty file. */
+int log_archive_check_files(const struct log_archive *a)
+{
+    struct arena *arena = &a->folder->arena;
+    struct backup_names names = {0};
+    if (access(a->dir, F_OK) != 0) return 0;
+    int rc = backup_folder_list(a->folder, a->dir, LOG_ARCHIVE_EVENTS, &names);
+    for (size_t i = 0; i < names.count; i++) {
+        const char *entries = arena_print(arena, "%s/%s" LOG_ARCHIVE_ENTRIES, a->dir, names.at[i]);
+        const char *events = arena_print(arena, "%s/%s" LOG_ARCHIVE_EVENTS, a->dir, names.at[i]);
+        uint64_t bytes = 0;
+        if (file_size(a->folder->env, events, &bytes) == 0 && bytes != 0 &&
+            access(entries, F_OK) != 0)
+            rc = backup_fail(E_CORRUPT, "%s is missing", entries);
+    }
+    return rc;
 }
 
 static int delete_file(const struct log_archive *a, size_t i)

@@ -48,5 +48,7 @@ size_t log_archive_continuing(const struct log_archive *a, const struct backup_l
 /* Reads a file up to its end or to damage. *last gets the last entry's index and term, and the
  * latest time; its kind is 0 if no record is intact. Prints nothing. */
 void log_archive_last(const struct log_archive *a, size_t i, struct archived *last);
+/* Names each file of entries that is missing beside its events. Errors: E_CORRUPT. */
+int log_archive_check_files(const struct log_archive *a);
 /* Deletes the files that continue no backup. */
 NODISCARD int log_archive_prune(struct backup_folder *f);

@@ -256,6 +256,7 @@ static int confirm_loss(const struct job *j)
     char answer[8] = "";
     if (j->replaced == 0) return 0;
     printf("What a stream takes in until its replacement is complete is lost too\n");
+    if (j->streams.count == 0) printf("Streams that were created later stay as they are\n");
     if (!isatty(STDIN_FILENO)) return 0;
     printf("Type yes to go on: ");
     (void)fflush(stdout);
@@ -296,10 +297,10 @@ static int connect_target(struct job *j)
 
 static int open_backup(struct job *j)
 {
-    if (j->until != NULL)
+    int rc = j->name != NULL ? backup_folder_load(&j->folder, j->name, &j->list) : 0;
+    if (rc == 0 && j->until != NULL)
         return follow_replay_open(&j->view, &j->folder, j->until, &j->list, &j->damaged);
-    int rc = j->name != NULL ? backup_folder_load(&j->folder, j->name, &j->list)
-                             : backup_history_choose(&j->folder, &j->list);
+    if (j->name == NULL) rc = backup_history_choose(&j->folder, &j->list);
     if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
     return rc == 0 ? backup_view_open(&j->view, &j->folder, &j->list) : rc;
 }
@@ -516,8 +517,6 @@ static bool read_words(struct job *j, int argc, char **argv)
     const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options)};
     if (!command_line_read(&line, argc, argv) || !tool_options_finish(&j->login, true))
         return false;
-    if (j->until != NULL && j->name != NULL)
-        return command_line_refuse(&line, "--until chooses the backup; leave --name out");
     if (j->as != NULL && (j->streams.count != 1 || !fields_name_valid(text_of(j->as))))
         return command_line_refuse(&line, "--as needs one --stream, and a valid name of a stream");
     if (j->replace && j->resume) return command_line_refuse(&line, "give --replace or --resume");

@@ -5,6 +5,7 @@ import datetime
 import os
 import random
 import re
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -216,6 +217,37 @@ def test_replaced_copies_catch_up_with_their_origin(env, follower):
     publish(15)
 
 
+@pytest.mark.parametrize("recreated", [0, 2, 9])
+def test_copies_get_each_message_once_when_their_deleted_origin_returns_to_an_earlier_time(env, follower, recreated):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    client.api("STREAM.CREATE.MIRROR", {"name": "MIRROR", "mirror": {"name": "S"}})
+    client.api("STREAM.CREATE.ALL", {"name": "ALL", "sources": [{"name": "S"}]})
+
+    def bodies(name):
+        return [message["data"] for message in backups.messages(client, name)]
+
+    def publish(count):
+        backups.fill(client, "S", count, 10)
+        eventually(lambda: bodies("S")[-count:] == bodies("ALL")[-count:], 10, "the source")
+
+    publish(3)
+    tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
+    publish(3)
+    eventually(lambda: bodies("MIRROR") == bodies("S"), 10, "the mirror")
+    client.api("STREAM.DELETE.S")
+    if recreated:
+        client.api("STREAM.CREATE.S", {"name": "S"})
+        publish(recreated)
+        node.stop()
+        client = login(node.start())
+    follower.restore(node, "--stream", "S", "--replace")
+    publish(4)
+    assert len(bodies("ALL")) == 10 + recreated and state(client, "S")["last_seq"] == max(6, recreated) + 4
+    eventually(lambda: bodies("MIRROR")[-4:] == bodies("S")[-4:], 10, "the mirror")
+
+
 def test_an_entry_that_commits_slowly_is_restored_by_its_own_time(env, follower):
     node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False)
     faults = injection.DiskFaults(node)
@@ -253,6 +285,9 @@ def test_a_damaged_archive_is_named_and_restores_up_to_the_damage(env, follower,
     assert path.name in follower.restore(node, "--until", "latest", *words, status=0 if cut else 75)
     assert state(client, "OLD")["messages"] == 6
     assert path.name in tool(env, "backup", "verify", "--dir", str(follower.folder), status=0 if cut else 75)
+    path.unlink()
+    assert f"{path.name} is missing" in tool(env, "backup", "verify", "--dir", str(follower.folder), status=75)
+    assert f"{path.name} is missing" in follower.restore(node, "--until", end, *words, status=1)
 
 
 def test_the_archive_is_encrypted_and_pruned_and_begins_anew_for_a_new_cluster(env, follower):
@@ -287,6 +322,66 @@ def test_the_archive_is_encrypted_and_pruned_and_begins_anew_for_a_new_cluster(e
     login(node.start())
     eventually(lambda: follower.listing().count("Any time") == 2, 60, "a second span", every=0.2)
     assert "does not continue the archive" in follower.log.read_text()
+
+
+def test_a_lost_cluster_comes_back_after_the_tool_has_followed_its_empty_successor(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    follower.start([node], "--keep", "1")
+    follower.moment()
+    backups.add_orders(client)
+    follower.moment()
+    before = picture(client)
+    node.kill()
+    node.wipe()
+    client = login(node.start())
+    eventually(lambda: "is kept because it is of another cluster" in follower.log.read_text(), 60)
+    said = follower.restore(node, "--until", "latest", status=1)
+    follower.restore(node, "--until", "latest", "--name", re.search(r"add --name (\S+)", said)[1])
+    assert picture(client) == before
+
+
+def test_writes_that_the_cluster_has_lost_outlive_its_next_backup(env, follower):
+    [node] = backups.start(env, "old")
+    login(node).api("STREAM.CREATE.S", {"name": "S"})
+    login(node).js_pub("S", b"kept")
+    node.stop()
+    shutil.copytree(node.store, f"{env.folder}/volume")
+    client = login(node.start())
+    follower.start([node])
+    follower.moment()
+    client.js_pub("S", b"lost")
+    moment = follower.moment()
+    follower.stop()
+    node.stop()
+    shutil.rmtree(node.store)
+    shutil.move(f"{env.folder}/volume", node.store)
+    client = login(node.start())
+    for _ in range(20):
+        client.js_pub("S", b"other")
+    follower.start([node], "--keep", "1")
+    children = Path(f"/proc/{follower.process.pid}/task/{follower.process.pid}/children")
+    eventually(lambda: follower.log.read_text().count("is complete") == 2 and not children.read_text(), 60)
+    follower.restore(node, "--until", moment, "--stream", "S", "--as", "OLD")
+    assert state(client, "OLD")["messages"] == 2
+    tool(env, "backup", "--dir", str(follower.folder), "--server", url(node), "--keep", "1")
+    assert len(list(follower.folder.glob("*.backup"))) == 1
+
+
+def test_the_log_is_replayed_from_an_older_backup_if_the_newest_is_damaged(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    follower.start([node])
+    follower.moment()
+    [first], files = follower.folder.glob("*.backup"), set(follower.folder.glob("files/*"))
+    backups.add_orders(client)
+    eventually(lambda: node.run("backup", "--dir", str(follower.folder), "--server", url(node)).returncode == 0, 60)
+    client.js_pub("orders.1", b"later")
+    words = ("--until", follower.moment(), "--stream", "ORDERS", "--as", "OLD")
+    (set(follower.folder.glob("files/*")) - files).pop().unlink()
+    assert "give it with --name" in follower.restore(node, *words, status=75)
+    follower.restore(node, *words, "--name", first.name)
+    assert backups.messages(client, "OLD") == backups.messages(client, "ORDERS")
 
 
 def test_random_instants_come_back_across_a_change_of_the_feature_level(env, follower):
