@@ -34,6 +34,7 @@ accounts:
 front:
   accounts: [] # For example [ocis].
   token: false # The fronts log in at the nodes with a service-account token instead of the password.
+  tokenSeconds: 3600 # How long such a token is valid, also after its pod is deleted. At least 600.
   nodeSelector: {}
   tolerations: []
   resources:

@@ -22,9 +22,10 @@ metadata:
 spec:
   selector:
     matchLabels: {{ toJson $selector }}
-  # The new front of a node serves before the old one sends its clients away.
+  # The new front of a node serves before the old one sends its clients away. All are replaced at once, and so
+  # before the last pod of the hub stops: a front of 0.3.0 loses a hub whose pods move faster than DNS follows.
   updateStrategy:
-    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+    rollingUpdate: {maxSurge: 100%, maxUnavailable: 0}
   minReadySeconds: 5
   template:
     metadata:
@@ -102,7 +103,10 @@ spec:
           projected:
             defaultMode: 288
             sources:
-              - serviceAccountToken: {audience: {{ $.Values.auth.tokenAudience | default "gannet" | quote }}, path: token}
+              - serviceAccountToken:
+                  audience: {{ $.Values.auth.tokenAudience | default "gannet" | quote }}
+                  expirationSeconds: {{ $front.tokenSeconds | default 3600 | int }}
+                  path: token
         {{- end }}
           {{- end }}
 ---
