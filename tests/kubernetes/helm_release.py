@@ -3,16 +3,23 @@
 import collections
 import json
 import os
+import re
 import secrets
 from pathlib import Path
 
 import runner
 import servers
 from charts import CHART
-from shell import ROOT, attempt, run
+from shell import ROOT, attempt, manual_block, run
 
 HARMLESS = ("calls", "reconnects")
 ROLLOUT = ("statefulset/gannet", "daemonset/gannet-front-ocis")
+FRONT_URL = "nats://ocis:$(PASSWORD)@gannet-front-ocis:9233"
+
+
+def needs_own_cluster(why: str) -> None:
+    if "PODS_OWN_CLUSTER" not in os.environ:
+        raise runner.Missing(f"only the test's own cluster {why}")
 
 
 def power(action: str, node: str) -> None:
@@ -26,9 +33,11 @@ class Release:
             raise runner.Missing("these tests need tests/kubernetes/run")
         self.namespace = "gannet-test-" + secrets.token_hex(3)
         self.scope = ["--kubeconfig", os.environ["PODS_KUBECONFIG"], "--namespace", self.namespace]
+        self.clients: list[str] = []
         self.kubectl("create", "namespace", self.namespace)
         self.kubectl("label", "namespace", self.namespace, "pod-security.kubernetes.io/enforce=restricted")
-        self.machines = [m["metadata"]["name"] for m in self.get("nodes")["items"] if not m["spec"].get("taints")]
+        nodes = self.get("nodes")["items"]
+        self.machines = [m["metadata"]["name"] for m in nodes if not m["spec"].get("taints")]
 
     def kubectl(self, *words: object, manifest: dict | None = None) -> str:
         return run("kubectl", *self.scope, *words, input=json.dumps(manifest))
@@ -39,6 +48,16 @@ class Release:
     def get(self, *words: str) -> dict:
         return json.loads(self.kubectl("get", *words, "-o", "json"))
 
+    def page(self, pod: str, port: int, path: str = "") -> dict:
+        proxy = f"/api/v1/namespaces/{self.namespace}/pods/{pod}:{port}/proxy/"
+        return json.loads(self.kubectl("get", "--raw", proxy + path))
+
+    def paste(self, containing: str, folder: Path = ROOT) -> str:
+        """Runs a block of the manual's page, in this release's namespace."""
+        script = manual_block("kubernetes.md", containing).replace("REGISTRY", "localhost").replace("TAG", "test")
+        script = re.sub(r"(?<=-n )gannet|(?<=--namespace )gannet|(?<=\.)gannet(?=\.svc)", self.namespace, script)
+        return run("sh", "-ec", script, cwd=folder, env=os.environ | {"KUBECONFIG": os.environ["PODS_KUBECONFIG"]})
+
     def upgrade(self, *settings: str, chart: Path = CHART) -> None:
         self.helm("upgrade", "--install", "--reuse-values", "gannet", chart, "--set", ",".join(settings))
 
@@ -46,7 +65,21 @@ class Release:
         for name in ROLLOUT:
             self.kubectl("rollout", "status", name, "--timeout=300s")
 
-    def start_client(self, name: str, machine: str) -> None:
+    def wait_for_test(self, passes: bool, text: str = "") -> None:
+        """Repeats `helm test` until it has that result and says the text."""
+        said = [""]
+
+        def test() -> bool:
+            done = attempt("helm", *self.scope, "test", "gannet", "--logs")
+            said[0] = done.stdout + done.stderr
+            return (done.returncode == 0) == passes and text in done.stdout
+
+        try:
+            servers.eventually(test, 120, f"a helm test that {'passes' if passes else 'fails'}", every=1)
+        finally:
+            print(said[0])
+
+    def start_client(self, name: str, machine: str, url: str = FRONT_URL) -> None:
         password = {"secretKeyRef": {"name": "gannet-passwords", "key": "account-ocis"}}
         container = {
             "name": "load",
@@ -57,34 +90,42 @@ class Release:
             "env": [
                 {"name": "NAME", "value": name},
                 {"name": "PASSWORD", "valueFrom": password},
-                {"name": "URL", "value": "nats://ocis:$(PASSWORD)@gannet-front-ocis:9233"},
+                {"name": "URL", "value": url},
             ],
         }
         security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-        spec = {"nodeName": machine, "securityContext": security, "containers": [container]}
-        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
+        # A restart would lose the counts.
+        spec = {"nodeName": machine, "restartPolicy": "Never", "securityContext": security, "containers": [container]}
+        metadata = {"name": name, "labels": {"app.kubernetes.io/name": "load"}}
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
         self.kubectl("create", "-f", "-", manifest=pod)
         self.kubectl("wait", "--for=condition=Ready", f"pod/{name}", "--timeout=120s")
+        self.clients.append(name)
+
+    def start_clients(self) -> None:
+        """Starts one on each of three machines, named after its place in `machines`."""
+        for index, machine in enumerate(self.machines[:3]):
+            self.start_client(f"load{index}", machine)
 
     def check_load(self, *expected: str) -> None:
-        """Waits for more calls of the client "load". Since the last check it may have counted only these events."""
-        counts: collections.Counter[str] = collections.Counter()
+        """Waits for more calls of each client. Since the last check each must have counted exactly these events."""
+        counts = {client: collections.Counter(self.page(client, 8080)) for client in self.clients}
+        enough = {client: counts[client]["calls"] + 60 for client in self.clients}
 
-        def collect() -> int:
-            path = f"/api/v1/namespaces/{self.namespace}/pods/load:8080/proxy/"
-            counts.update(json.loads(self.kubectl("get", "--raw", path)))
-            return counts["calls"]
+        def has_enough(client: str) -> bool:
+            counts[client].update(self.page(client, 8080))
+            return counts[client]["calls"] > enough[client] and all(counts[client][e] for e in expected)
 
-        enough = collect() + 60
-        servers.eventually(lambda: collect() > enough and all(counts[e] for e in expected), 90, "calls", every=1)
-        events = {what for what in counts if what not in HARMLESS}
-        assert events == set(expected), f"{counts}\n{self.logs()}"
+        for client in self.clients:
+            servers.eventually(lambda client=client: has_enough(client), 90, f"calls of {client}", every=1)
+        for client in self.clients:
+            assert set(counts[client]) - set(HARMLESS) == set(expected), f"{counts}\n{self.logs()}"
 
-    def logs(self) -> str:
-        words = ["logs", "-l", "app.kubernetes.io/name=gannet", "--prefix", "--tail=60", "--ignore-errors"]
+    def logs(self, selector: str = "app.kubernetes.io/name", lines: int = 60) -> str:
+        words = ["logs", "-l", selector, "--prefix", f"--tail={lines}", "--ignore-errors"]
         return attempt("kubectl", *self.scope, *words).stdout
 
     def close(self) -> None:
         pods = attempt("kubectl", *self.scope, "describe", "pods").stdout
-        (ROOT / "tests/out" / f"{self.namespace}.log").write_text(self.logs() + pods)
+        (ROOT / "tests/out" / f"{self.namespace}.log").write_text(self.logs(lines=1000) + pods)
         self.kubectl("delete", "namespace", self.namespace, "--wait=false")

@@ -1,5 +1,5 @@
 // Command load publishes, writes and reads keys, and consumes, with the client's default settings and no retries of its own.
-// It also registers under its NAME as an ocis service does, and counts each key that leaves the registry.
+// It also keeps registering under its NAME as an ocis service does, and counts each key that leaves the registry.
 // GET :8080/ gives the counts since the last such request as JSON. With the argument "pause" it only waits,
 // as the first process of a pod must.
 package main
@@ -76,6 +76,12 @@ func register(name string) {
 	registry := must(connect().CreateKeyValue(&nats.KeyValueConfig{Bucket: "service-registry"}))
 	changes := must(registry.WatchAll(nats.UpdatesOnly())).Updates()
 	must(registry.PutString(name, "alive"))
+	go func() {
+		// A key belongs to the connection that wrote it last.
+		for range time.Tick(2 * time.Second) {
+			counted("register", func() error { _, err := registry.PutString(name, "alive"); return err })
+		}
+	}()
 	go func() {
 		for entry := range changes {
 			if entry != nil && entry.Operation() != nats.KeyValuePut {
