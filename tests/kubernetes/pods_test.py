@@ -153,9 +153,10 @@ def test_a_power_cut_withdraws_that_machines_client_and_fails_helm_test(pods):
     finally:
         power("boot", machine)
         pods.kubectl("uncordon", machine)
-    # The machine's old state counts until its kubelet reports.
-    pods.kubectl("wait", "--for=jsonpath={.status.phase}=Failed", f"pod/{lost}", "--timeout=240s")
-    pods.kubectl("wait", "--for=condition=Ready", f"node/{machine}", "--timeout=120s")
+        # The machine's old state counts until its kubelet reports. While it is tainted, the next release would put two
+        # nodes on another machine, where Kubernetes does not start them again.
+        pods.kubectl("wait", "--for=jsonpath={.status.phase}=Failed", f"pod/{lost}", "--timeout=240s")
+        servers.eventually(lambda: not pods.get("node", machine)["spec"].get("taints"), 120, "its return", every=1)
     pods.settle()
     pods.wait_for_test(True)
     pods.check_load()
