@@ -6,6 +6,7 @@ set(CMAKE_CXX_IMPLICIT_LINK_LIBRARIES "")
 set(CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES "")
 
 option(GANNET_STATIC "Link all libraries except glibc, libcrypt and OpenSSL statically" OFF)
+option(GANNET_LTO "Optimize the program across its files when it is linked; needs GCC" OFF)
 option(GANNET_TESTS "Define the test targets, which need cmocka" ON)
 option(GANNET_BUGS "Compile in the bugs of store/base/bug.h; the variable GANNET_BUG switches one on" OFF)
 set(GANNET_SANITIZE "" CACHE STRING "address,undefined or thread")
@@ -31,6 +32,12 @@ else()
   add_compile_options(-fPIE -fstack-protector-strong -fstack-clash-protection
     "$<$<NOT:$<CONFIG:Debug>>:-U_FORTIFY_SOURCE;-D_FORTIFY_SOURCE=2>")
   add_link_options(-pie LINKER:-z,relro,-z,now,-z,noexecstack)
+endif()
+if(GANNET_LTO)
+  # The objects also hold machine code, so that the test programs link quickly and can wrap functions.
+  add_compile_options("$<$<COMPILE_LANGUAGE:C>:-flto;-ffat-lto-objects>")
+  add_link_options($<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,gannet>,-flto=auto,-fno-lto>)
+  set_source_files_properties(cmd/old_glibc.c PROPERTIES COMPILE_OPTIONS -fno-lto) # Only libraries call it.
 endif()
 if(GANNET_BUGS)
   add_compile_definitions(GANNET_BUGS)

@@ -16,7 +16,7 @@ struct group_member {
     char name[256]; /* server name */
     bool voter;
     bool away;  /* ours: there is no link to it */
-    bool waits; /* ours: no voter, but it will be one (membership.h) */
+    bool waits; /* ours: it will be a voter, or its vote is not committed yet (membership.h) */
     bool remote; /* It is at a second site (membership.h). Only group_members sets this. */
 };
 /* A copy of the replicated state as of one entry. */
