@@ -36,7 +36,7 @@ AFFECTS = {
     "README.md": "../docs",
     "CMakeLists.txt": "core/core_test.py",
     ".github/workflows/": "--ship",
-    "tests/chaos/": "--chaos",
+    "tests/chaos/": "--chaos --controls",
     "tests/conftest.py": "core/harness_test.py",
     "tests/differential/": "jetstream/differential_test.py",
     "tests/docs/": "../docs",
