@@ -291,7 +291,8 @@ void sim_tool_follow(struct js_world *w, unsigned node, bool (*done)(void *ctx),
 {
     const struct tool_login login = {
         .name = "gannet backup", .url = URL, .inbox_prefix = BACKUP_RIGHT_INBOX};
-    const struct follow_options o = {.dir = tool.dir, .login = &login};
+    char *no_words[] = {NULL}; /* sim_tool_spawn does not read them. */
+    const struct follow_options o = {.dir = tool.dir, .login = &login, .backup = no_words};
     begin_tool(w, node);
     tool.done = done;
     tool.ctx = ctx;
