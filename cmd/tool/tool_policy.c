@@ -95,7 +95,8 @@ static void print_status(const json_t *status)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         printf("%sThe config of ", i == 0 ? "\n" : "");
         policy_text_print(text_of(json_string_value(json_array_get(nodes, i))));
-        printf(" has other policies. They take effect when a majority of the voters has them.\n");
+        printf(" has other policies. They take effect when the cluster is at feature level 6 and a "
+               "majority of the voters has them.\n");
     }
 }
 
