@@ -202,6 +202,8 @@ def probe(
         mapped = any("mappings" in site.account(name) for site in world.sites.values() for name in ACCOUNTS)
         if readers == "group" and mapped and len(world.sites) > 1:
             return None  # A nats-server sends a mapped message back over its link if a group subscribes there.
+        if readers == "group" and len(set(imports)) < len(imports):
+            return None  # Both sides of a link import it, and a group is not one across an import (compatibility.md).
         return dict(got) | {"answered": any(message.data for message in answers.msgs)}
 
 
