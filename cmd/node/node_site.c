@@ -110,6 +110,7 @@ static void describe_loss(struct node *n, char *out, size_t bytes)
     char contact[200] = "It has not heard the main site since it started.";
     log_index has = group_committed(n->group);
     log_index known = committed_by_peers(n);
+    int64_t applied_ns = state_now(n->state).ns; /* 0: it was restarted before its first flush. */
     if (n->site.main_heard_ns != 0) {
         (void)snprintf(contact, sizeof contact,
                        "It last heard the main site at %s, and lacks at most %" PRIu64
@@ -120,7 +121,7 @@ static void describe_loss(struct node *n, char *out, size_t bytes)
                    "%" PRIu32 " %.255s has taken over the cluster. It has every change up to %s; "
                    "later ones may be missing. %s",
                    group_epoch(n->group) + 1, n->o.broker.server_name,
-                   time_text(state_now(n->state).ns, when), contact);
+                   applied_ns == 0 ? "the end of its log" : time_text(applied_ns, when), contact);
 }
 
 /* Restarts the node if the file RECORD has been changed, as rc says. */

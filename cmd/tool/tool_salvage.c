@@ -207,9 +207,9 @@ static int salvage(struct salvage_job *j)
     } else if (j->store_rc == 0 && j->log_rc == 0 && j->forgo) {
         return forgo_damaged(j);
     } else if (j->store_rc == 0 && j->log_rc == 0) {
-        printf("nothing is damaged that would keep the server from starting, unless it ends for a "
-               "message that it can't read: --forgo-damaged-messages gives those up; the log ends with "
-               "entry %llu of term %llu\n",
+        printf("nothing is damaged that would keep the server from starting; the log ends with "
+               "entry %llu of term %llu\nif the server exits at a message that it can't read, "
+               "--forgo-damaged-messages gives such messages up\n",
                (unsigned long long)j->last, (unsigned long long)j->term);
         return 0;
     } else if (j->log_rc != 0 && j->at.index + j->rescued.count != 0) {
