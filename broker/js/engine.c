@@ -477,13 +477,11 @@ struct engine *engine_new(const struct engine_options *o)
     e->consumer_counted = api_consumer_counted;
     scheduler_task_init(o->env, &e->deliveries, consumer_step);
     env_timer_init(o->env, &e->tick, tick_timer);
-    struct list *lists[] = {&e->accounts,   &e->streams,  &e->dirty_streams, &e->dirty_consumers,
-                            &e->dirty_acks, &e->reads,    &e->calls,         &e->asks,
-                            &e->snapshots,  &e->restores, &e->ordered,
-                            &e->copy_due,   &e->consumers};
+    struct list *lists[] = {&e->accounts,   &e->streams, &e->dirty_streams, &e->dirty_consumers,
+                            &e->dirty_acks, &e->reads,   &e->calls,         &e->copy_due,
+                            &e->consumers};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
-    e->locals_untold = true;
     reply_rescue_init(e);
     map_init(&e->pulls, env_random(o->env), NULL);
     pull_queue_init(e);
@@ -503,6 +501,12 @@ struct engine *engine_new(const struct engine_options *o)
     disk_room_init(e);
     asset_memory_init(e);
     advisory_cluster_init(e);
+    atomic_init(e);
+    local_consumer_init(e);
+    ordered_init(e);
+    remote_copy_init(e);
+    restore_init(e);
+    snapshot_send_init(e);
     return e;
 }
 
@@ -541,7 +545,7 @@ void engine_leadership(struct engine *e, node_id leader, bool self)
         clock_take(e, group_time(e->o.group)); /* The last entry may be from before a restart. */
     }
     /* We don't lead: nobody tells us who restarts, and what is for an earlier life isn't sent. */
-    if (!self) e->node_count = 0;
+    if (!self) engine_frames_boots_forget(e);
     LIST_FOREACH (struct js_stream, js, &e->streams, node) {
         schedule_arm(js);
         LIST_FOREACH (struct js_consumer, jc, &js->consumers, in_stream) {
@@ -569,7 +573,7 @@ void engine_leadership(struct engine *e, node_id leader, bool self)
 /* In the next turn: what it must hear first is on its way then. */
 void engine_peer_up(struct engine *e)
 {
-    e->ordered_changed = e->locals_untold = true;
+    local_consumer_peer_up(e);
     env_timer_start(&e->tick, 0);
 }
 

@@ -1,6 +1,4 @@
 /* engine_frames.c - receives FRAME_ENGINE messages. common/peer_messages.h lists them. */
-#include <stdlib.h>
-
 #include "broker/js/api/api.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
@@ -13,7 +11,6 @@
 #include "broker/js/engine_frames.h"
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/new_subjects.h"
-#include "store/base/array.h"
 
 static void take_ask(struct engine *e, node_id from, struct reader *r)
 {
@@ -34,33 +31,15 @@ static void take_answer(struct engine *e, struct reader *r)
 {
     uint64_t id = reader_u64(r);
     struct text answer = reader_text32(r);
-    if (r->bad) return;
-    LIST_FOREACH_SAFE (struct engine_ask, a, &e->asks, node) {
-        if (a->id != id) continue;
-        if (--a->missing == 0 || answer.bytes != 0) engine_frames_ask_end(a, answer);
-        return;
-    }
+    if (!r->bad) engine_frames_answered(e, id, answer);
 }
 
 /* ---- in ---- */
 
-static struct engine_node *node_of(struct engine *e, node_id id)
-{
-    for (size_t i = 0; i < e->node_count; i++) {
-        if (e->nodes[i].id == id) return &e->nodes[i];
-    }
-    ARRAY_ROOM(e->nodes, e->node_max, e->node_count + 1, LIMIT_VOTERS);
-    e->nodes[e->node_count] = (struct engine_node){.id = id};
-    return &e->nodes[e->node_count++];
-}
-
 static void take_boots(struct engine *e, node_id from, struct reader *r)
 {
     uint64_t boots = reader_u64(r);
-    if (r->bad) return;
-    struct engine_node *node = node_of(e, from);
-    if (node->boots == boots) return;
-    node->boots = boots;
+    if (r->bad || !engine_frames_boots_note(e, from, boots)) return;
     /* Consumers may have waited for it. */
     LIST_FOREACH (struct js_consumer, consumer, &e->consumers, in_engine) {
         engine_consumer_dirty(consumer);
@@ -225,10 +204,6 @@ void engine_frames_start(struct engine *e)
 
 void engine_frames_free(struct engine *e)
 {
-    struct list_node *at;
     if (e->o.cluster != NULL) cluster_on(e->o.cluster, FRAME_ENGINE, NULL, NULL);
-    while ((at = list_first(&e->asks)) != NULL)
-        engine_frames_ask_end(CONTAINER_OF(at, struct engine_ask, node), (struct text){0});
-    free(e->nodes);
-    e->node_count = 0;
+    peer_messages_free(e);
 }

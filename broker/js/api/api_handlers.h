@@ -43,6 +43,8 @@ bool direct_deliver(struct js_account *ja, const struct message *m);
 /* Reports this node's restores to the leader. The leader deletes the unfinished streams for which
  * no node reports any more. Call it once a second. */
 void restore_tick(struct engine *e);
+void restore_init(struct engine *e);
+void snapshot_send_init(struct engine *e);
 /* Both end all their transfers when the engine stops. */
 void restore_free(struct engine *e);
 void snapshot_send_free(struct engine *e);

@@ -47,6 +47,10 @@
 #define CONSUMER_BYTES KIB(1) /* The memory that a consumer takes beside its record. */
 #define RESTORE_ID_CHARS 8
 
+struct restores {
+    struct list all; /* struct restore */
+};
+
 struct restore {
     struct list_node node;
     struct engine *engine;
@@ -162,9 +166,15 @@ static void restore_silent(struct wheel_entry *w)
     restore_release(r);
 }
 
+void restore_init(struct engine *e)
+{
+    e->restores = arena_alloc(&e->parts, sizeof *e->restores);
+    list_init(&e->restores->all);
+}
+
 void restore_free(struct engine *e)
 {
-    LIST_FOREACH_SAFE (struct restore, r, &e->restores, node) {
+    LIST_FOREACH_SAFE (struct restore, r, &e->restores->all, node) {
         r->job_state = JOB_NONE;
         restore_set_charge(r, 0); /* Its last proposal may come back after the store has closed. */
         restore_stop(r);
@@ -176,7 +186,7 @@ void restore_free(struct engine *e)
 
 static bool runs_here(struct engine *e, uint32_t stream)
 {
-    LIST_FOREACH (const struct restore, r, &e->restores, node) {
+    LIST_FOREACH (const struct restore, r, &e->restores->all, node) {
         if (r->stream == stream && !r->stopped) return true;
     }
     return false;
@@ -185,7 +195,7 @@ static bool runs_here(struct engine *e, uint32_t stream)
 void restore_tick(struct engine *e)
 {
     if (!restore_rules_as_stored(e->o.state)) return;
-    LIST_FOREACH (const struct restore, r, &e->restores, node) {
+    LIST_FOREACH (const struct restore, r, &e->restores->all, node) {
         if (r->stopped || e->leader == 0) continue;
         if (engine_clustered(e)) restore_unfinished_report(e, r->stream);
     }
@@ -289,7 +299,7 @@ static void restore_charge(struct restore *r)
     while (!r->stopped) {
         struct restore *largest = r;
         uint64_t total = 0;
-        LIST_FOREACH (struct restore, other, &e->restores, node) {
+        LIST_FOREACH (struct restore, other, &e->restores->all, node) {
             if (other->stopped || other->finishing) continue;
             total += other->charged_bytes;
             if (other->charged_bytes > largest->charged_bytes) largest = other;
@@ -311,7 +321,7 @@ static void restore_charge(struct restore *r)
 static bool node_is_busy(struct engine *e)
 {
     uint64_t bytes = 0;
-    LIST_FOREACH (const struct restore, r, &e->restores, node) {
+    LIST_FOREACH (const struct restore, r, &e->restores->all, node) {
         bytes += r->flight_bytes + (r->stopped ? r->charged_bytes : 0);
     }
     return bytes > FLIGHT_BYTES_MAX;
@@ -531,7 +541,7 @@ static int decode_config(const struct engine *e,
 /* Ends the restores whose stream was deleted or replaced, or is the one that is now resumed. */
 static void stop_replaced(struct engine *e, uint32_t resumed)
 {
-    LIST_FOREACH_SAFE (struct restore, r, &e->restores, node) {
+    LIST_FOREACH_SAFE (struct restore, r, &e->restores->all, node) {
         if (r->stream != resumed && state_stream_by_id(e->o.state, r->stream) != NULL) continue;
         restore_stop(r);
         restore_release(r);
@@ -573,7 +583,7 @@ static int restore_open(struct api_call *c, const struct stream *stream)
                              .deliver = restore_receive,
                              .owner = r};
     router_subscribe(e->o.router, &r->chunks);
-    list_push_back(&e->restores, &r->node);
+    list_push_back(&e->restores->all, &r->node);
     restore_await_chunk(r);
     struct json_out *j = api_begin(c);
     json_out_string(j, "deliver_subject", r->subject);

@@ -40,6 +40,10 @@
 #define SNAPSHOT_ID_CHARS 8
 #define CONSUMERS_INLINE_BYTES KIB(64) /* More of their records are translated on a worker. */
 
+struct snapshot_sends {
+    struct list all; /* struct snapshot */
+};
+
 struct snapshot {
     struct list_node node;
     struct engine *engine;
@@ -95,10 +99,16 @@ static void snapshot_end(struct snapshot *s, int code, const char *error)
     free(s);
 }
 
+void snapshot_send_init(struct engine *e)
+{
+    e->snapshots = arena_alloc(&e->parts, sizeof *e->snapshots);
+    list_init(&e->snapshots->all);
+}
+
 void snapshot_send_free(struct engine *e)
 {
     struct list_node *n;
-    while ((n = list_first(&e->snapshots)) != NULL)
+    while ((n = list_first(&e->snapshots->all)) != NULL)
         snapshot_end(CONTAINER_OF(n, struct snapshot, node), 0, NULL);
 }
 
@@ -379,7 +389,7 @@ static struct snapshot *snapshot_new(struct api_call *c, const struct snapshot_b
                            .deliver = snapshot_acked,
                            .owner = s};
     router_subscribe(e->o.router, &s->acks);
-    list_push_back(&e->snapshots, &s->node);
+    list_push_back(&e->snapshots->all, &s->node);
     return s;
 }
 

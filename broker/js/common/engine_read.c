@@ -23,6 +23,7 @@
 struct engine_read_rounds {
     struct list consumers; /* struct js_consumer whose deliveries wait for the next round. */
     struct list batches;   /* The rounds in flight. */
+    struct scheduler_task readers; /* struct js_account with reads whose round is over. */
     /* By sender: the newest batch of the log that has a command of it. Acks are proposed at the end
      * of the iteration, so until then the slot holds WROTE_NOW and is listed in `writing`. */
     uint64_t wrote[WRITER_SLOTS];
@@ -42,7 +43,7 @@ static void read_ready(struct engine *e, struct js_read *r)
 {
     struct js_account *ja = r->account;
     list_push_back(&ja->later_reads, &r->node);
-    scheduler_push(&e->readers, &ja->reading);
+    scheduler_push(&e->reading->readers, &ja->reading);
 }
 
 static void read_run(struct engine *e, struct js_read *r)
@@ -55,8 +56,8 @@ static void read_run(struct engine *e, struct js_read *r)
 /* Accounts take turns: who asks for much makes others wait for one answer, not for all. */
 static void engine_read_step(struct scheduler_task *task, struct list_node *item)
 {
-    struct engine *e = CONTAINER_OF(task, struct engine, readers);
     struct js_account *ja = CONTAINER_OF(item, struct js_account, reading);
+    struct engine *e = ja->engine;
     struct js_read *r = CONTAINER_OF(list_pop_front(&ja->later_reads), struct js_read, node);
     if (!list_empty(&ja->later_reads)) scheduler_push(task, item);
     uint64_t began_ns = env_mono_exact(e->o.env).ns;
@@ -67,7 +68,7 @@ static void engine_read_step(struct scheduler_task *task, struct list_node *item
 void engine_read_resume(struct engine *e, struct list *reads)
 {
     LIST_DRAIN (struct js_read, r, reads, node) {
-        if (r->account == NULL || (!e->readers.resting && scheduler_spend(e->o.env, 0))) {
+        if (r->account == NULL || (!e->reading->readers.resting && scheduler_spend(e->o.env, 0))) {
             read_run(e, r);
         } else {
             read_ready(e, r);
@@ -79,7 +80,7 @@ static void read_batch_done(struct read_index *r)
 {
     struct read_batch *b = CONTAINER_OF(r, struct read_batch, read);
     struct engine *e = b->engine;
-    bool others = !scheduler_idle(&e->readers);
+    bool others = !scheduler_idle(&e->reading->readers);
     list_remove(&b->node);
     if (b->since.ns > e->read_at.ns) e->read_at = b->since;
     LIST_DRAIN (struct js_consumer, jc, &b->consumers, client.round) {
@@ -90,7 +91,7 @@ static void read_batch_done(struct read_index *r)
     LIST_DRAIN (struct js_read, read, &b->reads, node)
         read_ready(e, read);
     free(b);
-    if (!others) scheduler_run_now(&e->readers);
+    if (!others) scheduler_run_now(&e->reading->readers);
 }
 
 /* Without a stream, every command of a client begins with a read. Holding the reads back therefore
@@ -182,7 +183,7 @@ void engine_read_consumer(struct js_consumer *jc)
 void engine_read_later(struct engine *e, struct js_read *r)
 {
     read_ready(e, r);
-    scheduler_end_run(&e->readers);
+    scheduler_end_run(&e->reading->readers);
 }
 
 bool engine_read_alone(struct js_read *r, enum js_alone kind)
@@ -217,7 +218,7 @@ void engine_read_init(struct engine *e)
     e->reading = arena_alloc(&e->parts, sizeof *e->reading);
     list_init(&e->reading->consumers);
     list_init(&e->reading->batches);
-    scheduler_task_init(e->o.env, &e->readers, engine_read_step);
+    scheduler_task_init(e->o.env, &e->reading->readers, engine_read_step);
 }
 
 /* Each read's owner sees that the engine stopped, and only frees itself. */
@@ -229,7 +230,7 @@ void engine_read_free(struct engine *e)
         list_splice(&e->reading->consumers, &b->consumers);
         free(b);
     }
-    scheduler_task_close(&e->readers);
+    scheduler_task_close(&e->reading->readers);
     LIST_FOREACH (struct js_account, ja, &e->accounts, node) {
         list_splice(&e->reads, &ja->later_reads);
         for (size_t i = 0; i < JS_ALONE_KINDS; i++)

@@ -56,7 +56,7 @@ struct js_account {
     char name_hash[NAME_HASH_BYTES + 1]; /* As long ack subjects name the account. */
     unsigned snapshots, restores; /* under way */
     struct list later_reads;      /* struct js_read whose round is over */
-    struct list_node reading;     /* in engine.readers: there are some */
+    struct list_node reading;     /* In engine_read.c's task, while there are some. */
     uint64_t read_bytes;          /* of requests that aren't done with */
     uint64_t asset_bytes;         /* The memory of its streams and consumers (asset_memory.h). */
     uint64_t window_messages;     /* The sum of js_consumer.window_messages. */
@@ -293,7 +293,6 @@ struct engine {
     bool started, leads, expiry_dirty;
     struct list copy_due; /* js_stream.copy_due */
     bool disk_full;  /* nothing that adds messages is proposed */
-    uint64_t remote_bytes; /* Of messages from other domains that are not stored yet. */
     node_id leader;
     struct mono back_since; /* when one came back last */
     uint64_t epoch;         /* counts leaderships: flights of another one don't count any more */
@@ -302,22 +301,13 @@ struct engine {
     int64_t clock_offset_ns; /* entry time minus our monotonic clock, as of the last entry */
     int64_t clock_seen_ns;
     uint64_t boots;
-    struct engine_node *nodes; /* Boots of peers. Only the leader hears of restarts. */
-    size_t node_count, node_max;
-    struct list ordered;   /* struct ordered: ordered consumers of peers */
     struct map peer_consumers; /* See peer_consumers.h. */
-    bool locals_untold;    /* A peer may not know this node's local consumers. */
-    bool ordered_changed;  /* ours; or a peer came up: it hasn't heard of them */
-    struct js_atomics atomics;
     uint64_t fast_bytes; /* of messages that fast batches haven't stored yet */
     struct list reads;   /* struct js_read gathered this turn */
     struct mono read_at; /* what was acknowledged before is in this node's state */
-    struct scheduler_task readers; /* struct js_account with reads whose round is over */
     struct list calls;   /* struct api_call in flight */
-    struct list asks;    /* questions to peers in flight */
     struct list no_room;    /* struct js_read whose receiver has no room */
     struct list unreadable; /* struct js_read whose message is damaged */
-    struct list snapshots, restores;
     uint64_t stuck; /* What watchdog.c has found so far; must stay 0. */
     struct map holders; /* The open epoch of each front that this node serves (recall.h). */
     struct map pulls; /* The pull requests of this node's clients, by id. */
@@ -346,4 +336,10 @@ struct engine {
     struct reply_notes *notes;
     struct disk_room *disk;
     struct advisory_cluster *reported;
+    struct atomic_totals *atomics;
+    struct local_consumers *locals;
+    struct ordered_inboxes *ordered;
+    struct remote_copies *remotes;
+    struct restores *restores;
+    struct snapshot_sends *snapshots;
 };

@@ -1,6 +1,9 @@
 /* peer_messages.c - sends FRAME_ENGINE messages to the engines of other nodes. */
 #include "broker/js/common/peer_messages.h"
 
+#include <stdlib.h>
+
+#include "store/base/array.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
 
@@ -9,7 +12,15 @@
 #define ASK_BODY_BYTES MIB(1)       /* It may be a consumer's config. */
 #define AWAY_NS_MAX (60 * NS_PER_S) /* then a peer's clients don't count any more */
 
+struct engine_node {
+    node_id id;
+    uint64_t boots;
+};
+
 struct peer_messages {
+    struct engine_node *nodes; /* The boots of peers. Only the leader hears of restarts. */
+    size_t node_count, node_max;
+    struct list asks;       /* struct engine_ask in flight. */
     size_t down;            /* The peers that cannot be reached. */
     struct mono down_since; /* When the last of them became unreachable. */
     uint64_t last_ask;
@@ -158,7 +169,7 @@ void engine_frames_boots_tell(struct engine *e)
 
 /* ---- questions ---- */
 
-void engine_frames_ask_end(struct engine_ask *a, struct text answer)
+static void ask_end(struct engine_ask *a, struct text answer)
 {
     list_remove(&a->node);
     wheel_stop(&a->timeout);
@@ -166,7 +177,7 @@ void engine_frames_ask_end(struct engine_ask *a, struct text answer)
 }
 static void ask_timeout(struct wheel_entry *w)
 {
-    engine_frames_ask_end(CONTAINER_OF(w, struct engine_ask, timeout), (struct text){0});
+    ask_end(CONTAINER_OF(w, struct engine_ask, timeout), (struct text){0});
 }
 
 void engine_frames_ask(struct engine *e,
@@ -197,8 +208,17 @@ void engine_frames_ask(struct engine *e,
         a->done(a, (struct text){0});
         return;
     }
-    list_push_back(&e->asks, &a->node);
+    list_push_back(&e->peers->asks, &a->node);
     wheel_start_in(e->wheel, &a->timeout, ASK_TIMEOUT_NS);
+}
+
+void engine_frames_answered(struct engine *e, uint64_t id, struct text answer)
+{
+    LIST_FOREACH_SAFE (struct engine_ask, a, &e->peers->asks, node) {
+        if (a->id != id) continue;
+        if (--a->missing == 0 || answer.bytes != 0) ask_end(a, answer);
+        return;
+    }
 }
 
 void engine_frames_answer(struct engine *e, node_id to, uint64_t id, struct text answer)
@@ -224,14 +244,37 @@ static bool fell_silent(const struct engine *e, node_id node)
     return false;
 }
 
+static struct engine_node *node_of(struct engine *e, node_id id)
+{
+    for (size_t i = 0; i < e->peers->node_count; i++) {
+        if (e->peers->nodes[i].id == id) return &e->peers->nodes[i];
+    }
+    ARRAY_ROOM(e->peers->nodes, e->peers->node_max, e->peers->node_count + 1, LIMIT_VOTERS);
+    e->peers->nodes[e->peers->node_count] = (struct engine_node){.id = id};
+    return &e->peers->nodes[e->peers->node_count++];
+}
+
+bool engine_frames_boots_note(struct engine *e, node_id from, uint64_t boots)
+{
+    struct engine_node *node = node_of(e, from);
+    bool changed = node->boots != boots;
+    node->boots = boots;
+    return changed;
+}
+
+void engine_frames_boots_forget(struct engine *e)
+{
+    e->peers->node_count = 0;
+}
+
 uint64_t engine_frames_boots(const struct engine *e, node_id node)
 {
     if (node == e->o.self) return e->boots;
     if (e->o.cluster == NULL) return 0;
     const struct cluster_peer *p = cluster_peer(e->o.cluster, node);
     if (p == NULL || !p->up || fell_silent(e, node)) return 0;
-    for (size_t i = 0; i < e->node_count; i++) {
-        if (e->nodes[i].id == node) return e->nodes[i].boots;
+    for (size_t i = 0; i < e->peers->node_count; i++) {
+        if (e->peers->nodes[i].id == node) return e->peers->nodes[i].boots;
     }
     return 0;
 }
@@ -258,9 +301,9 @@ void engine_frames_tick(struct engine *e)
     if (away > e->peers->down) e->peers->down_since = env_mono(e->o.env);
     if (away < e->peers->down) e->back_since = env_mono(e->o.env);
     e->peers->down = away;
-    for (size_t i = e->node_count; i-- > 0;) {
-        const struct cluster_peer *p = cluster_peer(e->o.cluster, e->nodes[i].id);
-        if (p == NULL || !p->up) e->nodes[i] = e->nodes[--e->node_count];
+    for (size_t i = e->peers->node_count; i-- > 0;) {
+        const struct cluster_peer *p = cluster_peer(e->o.cluster, e->peers->nodes[i].id);
+        if (p == NULL || !p->up) e->peers->nodes[i] = e->peers->nodes[--e->peers->node_count];
     }
     engine_frames_boots_tell(e);
 }
@@ -268,4 +311,13 @@ void engine_frames_tick(struct engine *e)
 void peer_messages_init(struct engine *e)
 {
     e->peers = arena_alloc(&e->parts, sizeof *e->peers);
+    list_init(&e->peers->asks);
+}
+
+void peer_messages_free(struct engine *e)
+{
+    for (struct list_node *n = NULL; (n = list_first(&e->peers->asks)) != NULL;)
+        ask_end(CONTAINER_OF(n, struct engine_ask, node), (struct text){0});
+    free(e->peers->nodes);
+    e->peers->node_count = 0;
 }

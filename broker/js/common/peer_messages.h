@@ -61,11 +61,6 @@ enum locals_news {
 };
 enum pull_flag { PULL_FLAG_NO_WAIT = 1, PULL_FLAG_EXPIRES = 2, PULL_FLAG_HEARTBEAT = 4 };
 
-struct engine_node {
-    node_id id;
-    uint64_t boots;
-};
-
 struct pull_registration {
     uint32_t consumer;
     uint64_t id;
@@ -114,10 +109,15 @@ bool engine_frames_away(const struct engine *e);
 /* 0: not known, don't send there. */
 uint64_t engine_frames_boots(const struct engine *e, node_id node);
 void engine_frames_answer(struct engine *e, node_id to, uint64_t id, struct text answer);
-/* Completes a question with this answer. */
-void engine_frames_ask_end(struct engine_ask *a, struct text answer);
+/* Takes a peer's answer to a question of this node. */
+void engine_frames_answered(struct engine *e, uint64_t id, struct text answer);
+/* Records a peer's incarnation. Returns true if it is new. */
+bool engine_frames_boots_note(struct engine *e, node_id from, uint64_t boots);
+void engine_frames_boots_forget(struct engine *e);
 /* Sends this node's incarnation to the leader, if that is another node. */
 void engine_frames_boots_tell(struct engine *e);
 /* Notes which peers went or came back, and tells this node's incarnation. Runs once a second. */
 void engine_frames_tick(struct engine *e);
 void peer_messages_init(struct engine *e);
+/* Ends all questions without an answer. */
+void peer_messages_free(struct engine *e);

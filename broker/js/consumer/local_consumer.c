@@ -17,6 +17,10 @@
 /* Ids of local consumers have no meaning outside this node: 0 is none of the state's. */
 #define LOCAL_ID 0
 
+struct local_consumers {
+    bool untold; /* A peer may not know this node's local consumers. */
+};
+
 bool local_consumer_wanted(const struct stream *s, const struct consumer_config *config, bool named)
 {
     if (s->config.retention != RETENTION_LIMITS || config->ack_policy != ACK_POLICY_NONE ||
@@ -58,6 +62,18 @@ static void tell_all(struct engine *e, node_id to, enum locals_news news)
     engine_frames_to_peers(e, to, LEVEL_PEER_CONSUMERS, &w);
 }
 
+void local_consumer_init(struct engine *e)
+{
+    e->locals = arena_alloc(&e->parts, sizeof *e->locals);
+    e->locals->untold = true;
+}
+
+void local_consumer_peer_up(struct engine *e)
+{
+    e->locals->untold = true;
+    ordered_changed(e);
+}
+
 void local_consumer_tick(struct engine *e)
 {
     struct cluster_peer *p = NULL;
@@ -66,8 +82,8 @@ void local_consumer_tick(struct engine *e)
         if (!p->up) peer_consumers_forget(e, p->id);
         joining |= p->up && !p->bystander && !p->judged;
     }
-    if (e->locals_untold) tell_all(e, 0, LOCALS_ALL_AND_YOURS);
-    e->locals_untold = e->locals_untold && joining;
+    if (e->locals->untold) tell_all(e, 0, LOCALS_ALL_AND_YOURS);
+    e->locals->untold = e->locals->untold && joining;
 }
 
 /* Two nodes can make a consumer of one name at the same time, or while their link is down. */
@@ -123,7 +139,7 @@ struct js_consumer *local_consumer_new(struct js_stream *js, struct consumer_con
     list_push_back(&js->stream->locals, &c->in_stream);
     map_put(&js->locals, c);
     audience_add(c);
-    e->ordered_changed = true;
+    ordered_changed(e);
     tell_one(e, c, LOCALS_ADDED);
     struct js_consumer *jc = engine_consumer_new(e, c);
     advisory_consumer(jc, "CREATED", "create");
@@ -149,7 +165,7 @@ void local_consumer_delete(struct js_consumer *jc)
 {
     struct consumer *c = jc->consumer;
     list_remove(&jc->tie.node);
-    jc->engine->ordered_changed = true;
+    ordered_changed(jc->engine);
     advisory_consumer(c->engine, "DELETED", "delete");
     tell_one(jc->engine, c, LOCALS_REMOVED);
     (void)map_take(&jc->stream->locals, c->name);

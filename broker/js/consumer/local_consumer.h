@@ -8,6 +8,9 @@ struct consumer_config;
 bool local_consumer_wanted(const struct stream *s,
                            const struct consumer_config *config,
                            bool named);
+void local_consumer_init(struct engine *e);
+/* Makes the next tick send all of this node's local consumers to the peers. */
+void local_consumer_peer_up(struct engine *e);
 /* Forgets the names of peers that are down, and tells all names if a peer may lack some. Runs
  * once a second. */
 void local_consumer_tick(struct engine *e);

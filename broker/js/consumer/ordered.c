@@ -17,6 +17,11 @@
 #define ORDERED_GONE_NS (60 * NS_PER_S) /* by then a client that comes has missed them */
 #define ORDERED_BREAK_NS (2 * NS_PER_S) /* a link that broke is up again, and the consumer went on */
 
+struct ordered_inboxes {
+    struct list inboxes; /* struct ordered */
+    bool changed;        /* A peer may not know this node's ordered consumers. */
+};
+
 /* A peer's, or one of this node whose front has left. */
 struct ordered {
     struct list_node node;
@@ -88,7 +93,7 @@ void ordered_orphan(struct js_consumer *jc, uint64_t holder)
                           .engine = e,
                           .holder = holder,
                           .watch = {.account = jc->stream->account, .subject = inbox, .changed = orphan_watched}};
-    list_push_back(&e->ordered, &o->node);
+    list_push_back(&e->ordered->inboxes, &o->node);
     router_watch(e->o.router, &o->watch);
     router_touch(e->o.router, o->account, inbox);
 }
@@ -96,7 +101,7 @@ void ordered_orphan(struct js_consumer *jc, uint64_t holder)
 void ordered_take(struct engine *e, node_id from, struct reader *r)
 {
     uint64_t boots = reader_u64(r);
-    LIST_FOREACH_SAFE (struct ordered, o, &e->ordered, node) {
+    LIST_FOREACH_SAFE (struct ordered, o, &e->ordered->inboxes, node) {
         if (o->from != from) continue;
         if (o->boots == boots)
             ordered_forget(o);
@@ -110,7 +115,7 @@ void ordered_take(struct engine *e, node_id from, struct reader *r)
         struct ordered *o = check_alloc(sizeof *o + inbox.bytes);
         inbox.at = memcpy(o + 1, inbox.at, inbox.bytes);
         *o = (struct ordered){.from = from, .boots = boots, .account = account, .inbox = inbox};
-        list_push_back(&e->ordered, &o->node);
+        list_push_back(&e->ordered->inboxes, &o->node);
     }
 }
 
@@ -132,9 +137,9 @@ static bool ordered_lives(const struct engine *e, const struct ordered *o)
 void ordered_tick(struct engine *e)
 {
     struct mono now = env_mono(e->o.env);
-    if (e->ordered_changed) ordered_tell(e);
-    e->ordered_changed = false;
-    LIST_FOREACH_SAFE (struct ordered, o, &e->ordered, node) {
+    if (e->ordered->changed) ordered_tell(e);
+    e->ordered->changed = false;
+    LIST_FOREACH_SAFE (struct ordered, o, &e->ordered->inboxes, node) {
         if (o->engine == NULL && ordered_lives(e, o)) continue;
         if (o->gone.ns == 0) o->gone = now;
         if (o->boots != 0 && now.ns - o->gone.ns < ORDERED_BREAK_NS) continue;
@@ -146,9 +151,20 @@ void ordered_tick(struct engine *e)
     }
 }
 
+void ordered_changed(struct engine *e)
+{
+    e->ordered->changed = true;
+}
+
+void ordered_init(struct engine *e)
+{
+    e->ordered = arena_alloc(&e->parts, sizeof *e->ordered);
+    list_init(&e->ordered->inboxes);
+}
+
 void ordered_free(struct engine *e)
 {
-    LIST_FOREACH_SAFE (struct ordered, ordered, &e->ordered, node) {
+    LIST_FOREACH_SAFE (struct ordered, ordered, &e->ordered->inboxes, node) {
         ordered_forget(ordered);
     }
 }

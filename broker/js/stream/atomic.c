@@ -28,6 +28,10 @@
 #define ATOMIC_TIMEOUT_NS (10 * NS_PER_S)
 #define ATOMIC_COMMIT "Nats-Batch-Commit: 1\r\n"
 
+struct atomic_totals {
+    struct js_atomics waiting; /* The batches of all accounts. */
+};
+
 struct atomic {
     struct list_node node; /* in js_stream.atomics */
     struct js_stream *stream;
@@ -54,7 +58,7 @@ struct atomic_place {
 static void atomic_wait(const struct js_stream *js, size_t count, uint64_t bytes)
 {
     struct js_account *ja = js->account->engine;
-    struct js_atomics *all[] = {&js->engine->atomics, &ja->atomics};
+    struct js_atomics *all[] = {&js->engine->atomics->waiting, &ja->atomics};
     for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
         all[i]->count += count;
         all[i]->bytes += bytes;
@@ -64,7 +68,8 @@ static void atomic_wait(const struct js_stream *js, size_t count, uint64_t bytes
 static bool atomic_room(const struct js_stream *js, uint64_t bytes)
 {
     const struct js_account *ja = js->account->engine;
-    uint64_t used = js->engine->atomics.bytes; /* with what commands add: perhaps a little more */
+    /* with what commands add: perhaps a little more */
+    uint64_t used = js->engine->atomics->waiting.bytes;
     uint64_t left = used < ATOMIC_TOTAL_BYTES ? ATOMIC_TOTAL_BYTES - used : 0;
     return bytes <= left && ja->atomics.bytes + bytes <= ATOMIC_SHARE * left;
 }
@@ -73,7 +78,7 @@ static bool atomic_room(const struct js_stream *js, uint64_t bytes)
 static bool atomic_place_left(const struct js_stream *js)
 {
     const struct js_account *ja = js->account->engine;
-    size_t left = ATOMIC_PER_NODE - js->engine->atomics.count;
+    size_t left = ATOMIC_PER_NODE - js->engine->atomics->waiting.count;
     return js->atomic_count < ATOMIC_PER_STREAM && ja->atomics.count < ATOMIC_SHARE * left;
 }
 
@@ -338,4 +343,9 @@ void atomic_deliver(struct js_stream *js, const struct message *m, struct publis
     bool answered = m->request != NULL && m->request->continued;
     front_request_progress(m->request, (struct front_progress){0});
     if (!js->stream->config.no_ack && !answered) engine_reply(e, m->account, m->reply, TEXT(""));
+}
+
+void atomic_init(struct engine *e)
+{
+    e->atomics = arena_alloc(&e->parts, sizeof *e->atomics);
 }

@@ -48,6 +48,10 @@
     "permissions of its deliver subject"
 #define SHOWN(text) (int)(text).bytes, (text).at
 
+struct remote_copies {
+    uint64_t buffered_bytes; /* The messages from other domains that are not stored yet. */
+};
+
 static struct mono now(const struct remote_copy *r)
 {
     return env_mono(r->js->engine->o.env);
@@ -91,7 +95,7 @@ static void abandon(struct remote_copy *r)
 {
     struct attempt *a = &r->attempt;
     stop(r);
-    r->js->engine->remote_bytes -= a->buffer.bytes - a->stored_bytes;
+    r->js->engine->remotes->buffered_bytes -= a->buffer.bytes - a->stored_bytes;
     writer_free(&a->buffer);
     arena_free(&a->texts);
     *a = (struct attempt){0};
@@ -164,7 +168,7 @@ static size_t drop_stored(struct remote_copy *r)
     size_t count = 0;
     while (entry_next_remote_message(&rest, &m) && is_stored(r, &m)) {
         size_t end = a->buffer.bytes - reader_left(&rest);
-        r->js->engine->remote_bytes -= end - a->stored_bytes;
+        r->js->engine->remotes->buffered_bytes -= end - a->stored_bytes;
         a->stored_bytes = end;
         count++;
     }
@@ -286,7 +290,7 @@ take_message(struct remote_copy *r, const struct message *m, const struct ack_su
         fail(r, TEXT("the origin has sent a message with an invalid subject, sequence or time"));
         return;
     }
-    bool full = a->buffered != 0 && e->remote_bytes > a->bytes_max;
+    bool full = a->buffered != 0 && e->remotes->buffered_bytes > a->bytes_max;
     if (ack->cseq != a->cseq + 1 || ack->deliveries > 1 || full) {
         stop(r);
         return;
@@ -303,7 +307,7 @@ take_message(struct remote_copy *r, const struct message *m, const struct ack_su
     a->buffered++;
     size_t before = a->buffer.bytes;
     entry_put_remote_message(&a->buffer, &stored);
-    e->remote_bytes += a->buffer.bytes - before;
+    e->remotes->buffered_bytes += a->buffer.bytes - before;
     copy_wake_one(r->js);
 }
 
@@ -614,4 +618,9 @@ void remote_copy_tick(struct js_stream *js)
             retire(r);
         }
     }
+}
+
+void remote_copy_init(struct engine *e)
+{
+    e->remotes = arena_alloc(&e->parts, sizeof *e->remotes);
 }

@@ -16,6 +16,7 @@ struct remote_copy_status {
     char detail[200];
 };
 
+void remote_copy_init(struct engine *e);
 /* Returns the object for the stream's nth source, and links it into js->remotes. It is taken from
  * `former` if the source was there before. */
 struct remote_copy *remote_copy_find(struct js_stream *js, size_t nth, struct list *former);

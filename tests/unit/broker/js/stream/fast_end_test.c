@@ -36,7 +36,7 @@ static void the_engine_goes_first(void **state)
     (void)publish_with("s.1", "_INBOX.answer",
                        "NATS/1.0\r\nNats-Batch-Id: a\r\nNats-Batch-Sequence: 1\r\n\r\n", "x");
     assert_int_not_equal(world->engine->fast_bytes, 0);
-    assert_int_equal(world->engine->atomics.count, 1);
+    assert_int_equal(((struct js_account *)world->account->engine)->atomics.count, 1);
     inbox_clear(&heard);
 
     /* Only the fast batch's first message was proposed. It is stored, and gets no answer. */
@@ -119,8 +119,8 @@ static void whatever_clients_send_nothing_is_left(void **state)
     struct stream *s = state_stream(world->state, text_of(world->account->name), TEXT("S"));
     assert_in_range(stream_counts(s).last, 1000, 20000);
     assert_int_equal(world->engine->fast_bytes, 0);
-    assert_int_equal(world->engine->atomics.bytes, 0);
-    assert_int_equal(world->engine->atomics.count, 0);
+    assert_int_equal(((struct js_account *)world->account->engine)->atomics.bytes, 0);
+    assert_int_equal(((struct js_account *)world->account->engine)->atomics.count, 0);
 }
 
 int main(void)
