@@ -161,7 +161,7 @@ static bool on_reports(void *ctx, const struct account *account)
 static void on_sent(const struct listener_watcher *w, struct conn *c, const struct message *m)
 {
     struct front_session *s = session_find((const struct front *)w, m->account);
-    if (s != NULL) front_clients_sent(&s->queue.clients, c, m);
+    if (s != NULL) front_clients_sent(&s->queue.clients, c);
 }
 
 /* Through imports, a client may have requests in the sessions of other accounts. */

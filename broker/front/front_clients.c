@@ -2,6 +2,7 @@
 #include "broker/front/front_clients.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "broker/core/rights_text.h"
 #include "broker/core/sender.h"
@@ -94,17 +95,38 @@ static void poll_full(struct env_timer *t)
     if (!list_empty(&all->full)) env_timer_start(t, FULL_POLL_NS);
 }
 
-void front_clients_sent(struct front_clients *all, struct conn *c, const struct message *m)
+void front_clients_sent(struct front_clients *all, struct conn *c)
 {
     struct front_client *client = map_get_u64(&all->by_id, c->cid);
-    struct front_delivery delivery;
+    all->sent_to_many |= all->sent_to != 0 && all->sent_to != c->cid;
+    all->sent_to = c->cid;
     if (client == NULL) return;
-    if (m->deliver.bytes != 0 && front_marks_parse(m->reply, &delivery))
-        front_marks_give(&client->deliveries, delivery);
     if (all->link == NULL || list_linked(&client->in_full) || buffers_has_room(c)) return;
     if (list_empty(&all->full)) env_timer_start(&all->timer, FULL_POLL_NS);
     list_push_back(&all->full, &client->in_full);
     front_wire_send_full(all->link, client->id, true);
+}
+
+/* A subscriber that only listens, as on `>`, holds nothing. The router serves a queue group after
+ * the plain subscribers, so the last receiver is the group's member. Without a group, it is not
+ * known which of several receivers acknowledges, and ack_wait applies. */
+bool front_clients_deliver(struct front_clients *all,
+                           struct leaf_link *link,
+                           struct leaf_message *lm,
+                           struct front_delivery delivery)
+{
+    struct sender *last = NULL;
+    bool one_group = lm->groups.bytes != 0 && memchr(lm->groups.at, ' ', lm->groups.bytes) == NULL;
+    all->sent_to = 0;
+    all->sent_to_many = false;
+    lm->m.receiver = &last;
+    leaf_receive_message(link, lm);
+    lm->m.receiver = NULL;
+    struct front_client *client = map_get_u64(&all->by_id, all->sent_to);
+    if (client != NULL && client->conn != NULL && client->conn->sender == last &&
+        (one_group || !all->sent_to_many))
+        front_marks_give(&client->deliveries, delivery);
+    return last != NULL;
 }
 
 /* ---- the hub's limits ---- */

@@ -37,6 +37,8 @@ struct front_clients {
     struct map by_id;
     struct list full; /* The hub was told FULL for these. */
     struct env_timer timer;
+    uint64_t sent_to;  /* The id of the last client that got the message that is being routed. */
+    bool sent_to_many; /* Another client got it too. */
 };
 
 void front_clients_init(struct front_clients *all, struct listener *l, struct account *account);
@@ -47,8 +49,14 @@ void front_clients_remove(struct front_clients *all, struct front_client *client
 /* Tells a link of version 2 about all clients, now and from now on. NULL ends that. */
 void front_clients_attach(struct front_clients *all, struct leaf_link *link);
 void front_clients_subscribed(struct front_clients *all, const struct sub *s, int change);
-/* Notes a message that was queued for a connection, and tells the hub if that is full. */
-void front_clients_sent(struct front_clients *all, struct conn *c, const struct message *m);
+/* Notes that a message was queued for a connection, and tells the hub if that is full. */
+void front_clients_sent(struct front_clients *all, struct conn *c);
+/* Routes a consumer's delivery, and notes it at the client that has to acknowledge it. Returns
+ * false if no connection got it. */
+bool front_clients_deliver(struct front_clients *all,
+                           struct leaf_link *link,
+                           struct leaf_message *lm,
+                           struct front_delivery delivery);
 /* Applies the hub's limit of subscriptions to each client. */
 void front_clients_limit(struct front_clients *all, uint64_t subs_max);
 /* Closes a client for which the hub has dropped messages. */

@@ -488,12 +488,13 @@ void front_queue_turn(struct front_queue *q, struct leaf_link *link, struct read
         take_report(q, reports);
     LIST_DRAIN (struct queued, r, &q->arrived, node) {
         struct front_delivery delivery;
-        struct sender *receiver = NULL;
-        bool delivers = r->lm.m.deliver.bytes != 0 && front_marks_parse(r->lm.m.reply, &delivery);
-        if (delivers) front_marks_add(&q->marks, delivery);
-        if (delivers && someone_left) r->lm.m.receiver = &receiver;
-        leaf_receive_message(link, &r->lm);
-        if (delivers && someone_left && receiver == NULL) front_marks_give(&unheard, delivery);
+        if (r->lm.m.deliver.bytes != 0 && front_marks_parse(r->lm.m.reply, &delivery)) {
+            front_marks_add(&q->marks, delivery);
+            if (!front_clients_deliver(&q->clients, link, &r->lm, delivery) && someone_left)
+                front_marks_give(&unheard, delivery);
+        } else {
+            leaf_receive_message(link, &r->lm);
+        }
         free(r);
     }
     send_unheard(q, &unheard);

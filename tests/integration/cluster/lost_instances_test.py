@@ -406,6 +406,39 @@ def test_nothing_is_taken_from_a_living_member(make_hub):
     assert second.next(WAIT_S).data == b"end" and living
 
 
+@pytest.mark.parametrize("push", [True, False], ids=["push", "pull"])
+def test_a_listener_that_leaves_takes_nothing_from_a_member(make_hub, push):
+    hub = make_hub()
+    node = hub.nodes[0]
+    (front,) = served(hub, "f1")
+    consumer(node, push)
+    member, sub = join(front, push)
+    with front.client() as listener:
+        copies = listener.sub(sub.subject)
+        listener.api("INFO")
+        publish(node, b"held")
+        assert sub.next(WAIT_S).data == copies.next(WAIT_S).data == b"held"
+    settle(front, node)
+    publish(node, b"end")
+    assert sub.next(WAIT_S).data == b"end" and member
+
+
+def test_a_listener_does_not_hide_the_loss_of_a_group_member(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    (front,) = served(hub, "f1")
+    consumer(node)
+    lost, held = join(front)
+    listener = front.client()
+    copies = listener.sub("to.*")
+    listener.api("INFO")
+    publish(node, b"held")
+    assert held.next(WAIT_S).data == copies.next(WAIT_S).data == b"held"
+    living, sub = join(front)
+    lost.close()
+    assert deliveries(sub.next(WAIT_S)) == 2 and living
+
+
 @pytest.mark.parametrize("through", ["front", "direct"])
 def test_a_message_that_crashes_each_worker_reaches_max_deliver(make_hub, through):
     hub = make_hub()
