@@ -192,7 +192,8 @@ def test_log_lines_are_json_with_what_ocis_writes(env):
     assert all(line["service"] == "nats" and line["time"] and line["level"] == "info" for line in lines
                if "Starting" in line["message"]), lines
     quiet = ocis_node(env, "n2", OCIS_LOG_LEVEL="nonsense").start()
-    assert quiet.log() == "", quiet.log()
+    (warning,) = quiet.log().splitlines()  # The level is error, so nothing else is logged.
+    assert "'nonsense' is no log level" in json.loads(warning)["message"]
     pretty = ocis_node(env, "n3", OCIS_LOG_PRETTY="true").start()
     assert "[INF]" in pretty.log()
 

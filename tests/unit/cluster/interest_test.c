@@ -8,6 +8,7 @@
 #include "cluster/relay.h"
 
 #include <unistd.h>
+#include "store/base/limits.h"
 #include "store/base/writer.h"
 
 /* ---- interest, relay ---- */
@@ -76,7 +77,7 @@ static void a_peer_that_comes_up_gets_all_interest_then_changes(void **state)
 
 static void tell_very_much(void *ctx, struct interest *i)
 {
-    static char subject[30000];
+    static char subject[LIMIT_SUBJECT_BYTES];
     (void)ctx;
     memset(subject, 'x', sizeof subject);
     const struct interest_row row = {TEXT("$G"), {subject, sizeof subject}, TEXT(""), 1};

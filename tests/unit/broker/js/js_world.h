@@ -432,7 +432,7 @@ static inline void world_restart(void)
     world_turn();
 }
 
-static inline int world_open(void **test)
+static inline int world_open_with_budget(void **test, uint64_t budget_bytes)
 {
     struct world *w = world = check_alloc(sizeof *w);
     struct store_at at;
@@ -444,7 +444,7 @@ static inline int world_open(void **test)
     list_init(&w->applying);
     list_init(&w->reads);
     struct store_options so = {
-        .env = &w->env.base, .kv = mem_kv_open(w->disk), .budget_bytes = MIB(64)};
+        .env = &w->env.base, .kv = mem_kv_open(w->disk), .budget_bytes = budget_bytes};
     assert_int_equal(store_open(&so, &w->store, &at), 0);
     struct state_options o = {.store = w->store, .at = at, .watcher = &w->watcher};
     assert_int_equal(state_open(&o, &w->state), 0);
@@ -461,6 +461,11 @@ static inline int world_open(void **test)
     world_turn();
     *test = w;
     return 0;
+}
+
+static inline int world_open(void **test)
+{
+    return world_open_with_budget(test, MIB(64));
 }
 
 static inline int world_close(void **test)

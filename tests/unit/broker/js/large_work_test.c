@@ -182,6 +182,12 @@ static void a_mirror_catches_up_in_pieces_and_follows_without(void **test)
     assert_holds(request("$JS.API.STREAM.INFO.M", ""), json("'messages':23010"));
 }
 
+/* The default budget admits fewer consumers than a flush needs. */
+static int open_with_large_budget(void **test)
+{
+    return world_open_with_budget(test, MIB(256));
+}
+
 static void very_many_changed_consumers_call_for_a_flush(void **test)
 {
     (void)test;
@@ -202,7 +208,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WORLD_TEST(large_messages_are_delivered_a_few_at_a_time),
         WORLD_TEST(deliveries_of_many_consumers_are_spread_over_entries),
-        WORLD_TEST(very_many_changed_consumers_call_for_a_flush),
+        cmocka_unit_test_setup_teardown(very_many_changed_consumers_call_for_a_flush,
+                                        open_with_large_budget, world_close),
         WORLD_TEST(requests_that_waited_for_one_block_are_answered_in_parts),
         WORLD_TEST(slow_requests_are_answered_with_pauses),
         WORLD_TEST(scattered_acks_of_messages_on_disk_hold_their_client),
