@@ -112,11 +112,12 @@ static uint64_t left(void)
 static int other_open(void **test)
 {
     int rc = world_open(test);
-    other = (struct cluster){.peer = {.id = OTHER, .name = "n2", .up = true, .judged = true}};
+    other = (struct cluster){.peer = {.id = OTHER, .name = "n2", .judged = true}};
     world->engine->o.cluster = &other;
     cluster_on(&other, FRAME_ENGINE, NULL, NULL);
     engine_frames_start(world->engine);
-    stream("S", "");
+    stream("S", ""); /* The answer would wait for a peer that is up. */
+    other.peer.up = true;
     consumer("S", "c", "'durable_name':'c','ack_policy':'explicit'");
     return rc;
 }
