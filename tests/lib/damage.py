@@ -41,6 +41,14 @@ def settle(node: Node) -> None:
     node.restart().stop()
 
 
+def stop_damaged(node: Node) -> None:
+    """Stops a node that has a damaged file. If it meets the damage while it stops, it exits with 75 and does not restart."""
+    if node.stop() == 75:
+        log = Path(node.log_path).read_bytes()[node.process.log_start :].decode(errors="replace")
+        assert "(LOG-CORRUPT)" in log.partition("Initiating Shutdown")[2], log[-2000:]
+        node.process.caused_statuses.add(75)
+
+
 def store_dir(node: Node) -> str:
     return os.path.join(node.store, "jetstream")
 

@@ -3,7 +3,7 @@
 import time
 
 import runner
-from damage import CLASSES, change, check_contents, fill, settle
+from damage import CLASSES, change, check_contents, fill, settle, stop_damaged
 from replicated import Publisher, all_current, contents, make
 from servers import Node, eventually
 
@@ -63,7 +63,7 @@ class Matrix:
         self.damage(node, kind, how)
         if live:
             check_contents(node)  # nothing wrong is served, and the scrub has its time
-            node.stop()  # what is only read at a start is met now
+            stop_damaged(node)  # what is only read at a start is met now
         node.start(wait=False)
         node.wait_jetstream(HEALED_S)
         check_contents(node)
