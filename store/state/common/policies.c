@@ -87,6 +87,11 @@ bool policies_lay_consumer(const struct stream *s, struct consumer_config *c)
     return policy_lay_consumer(&choice, c);
 }
 
+int64_t policies_subject_limit(const struct state *s, const struct stream_config *c)
+{
+    return c->sealed && state_level(s) >= LEVEL_POLICIES ? -1 : c->max_msgs_per_subject;
+}
+
 /* ---- the row ---- */
 
 void policies_save(const struct policies *p, struct writer *w)

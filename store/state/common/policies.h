@@ -34,6 +34,9 @@ void policies_choose(const struct stream *s,
 /* Each lays the policies over a config, and returns true if its values have changed. */
 bool policies_lay_stream(const struct state *s, struct text account, struct stream_config *c);
 bool policies_lay_consumer(const struct stream *s, struct consumer_config *c);
+/* Returns the limit per subject that removes messages; 0 or less for none. A sealed stream has
+ * none, because a policy may have let it keep more than the client's limit. */
+int64_t policies_subject_limit(const struct state *s, const struct stream_config *c);
 
 /* The row: text32 rules, then for each vote u64 node, u64 digest. Errors: E_CORRUPT. */
 void policies_save(const struct policies *p, struct writer *w);

@@ -107,7 +107,8 @@ static void restore_begin(struct apply *a, const struct command_restore *c)
     } else if (restore_rules_admit_stream(a, c->account, &config, c->flags) == 0) {
         struct stream_config laid = config;
         (void)policies_lay_stream(a->state, c->account, &laid);
-        config.max_msgs_per_subject = laid.max_msgs_per_subject; /* It may apply while it fills. */
+        /* The limit may apply while the stream fills. */
+        config.max_msgs_per_subject = policies_subject_limit(a->state, &laid);
         config.name = name;
         hold(a->state, &config);
         struct stream *s = apply_stream_make(a->state, c->account, &config);

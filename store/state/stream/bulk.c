@@ -8,6 +8,7 @@
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
 #include "store/state/common/apply_result.h"
+#include "store/state/common/policies.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
 #include "store/state/stream/apply_publish.h"
@@ -265,7 +266,7 @@ bool stream_settling(struct stream *s)
 static bool surplus(struct stream *s, const struct store_head *m)
 {
     struct store_subject row;
-    if (s->config.max_msgs_per_subject <= 0) return false;
+    if (policies_subject_limit(s->state, &s->config) <= 0) return false;
     if (!apply_read(store_subject_get(s->store, m->subject, &row))) return false;
     if (row.count <= (uint64_t)s->config.max_msgs_per_subject) return false;
     if (!limited(s) || row.first == m->seq) return true;
