@@ -43,6 +43,8 @@ static void write_stream(struct policyz *z, const struct stream *s, struct json_
 {
     struct store_counts counts = store_stream_totals(s->store);
     json_out_bool(j, "exempt", s->config.sealed || stream_rules_no_input(&s->config));
+    json_out_bool(j, "copies", s->config.mirror_count + s->config.source_count != 0);
+    json_out_bool(j, "discards_new", s->config.discard == DISCARD_NEW);
     json_out_u64(j, "messages", counts.msgs);
     json_out_u64(j, "bytes", counts.bytes);
     json_out_u64(j, "subjects", store_subject_count(s->store));

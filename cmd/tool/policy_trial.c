@@ -111,7 +111,12 @@ static void say_loss(const struct policy_trial *t,
     int64_t messages = figure(asset, "messages");
     int64_t bytes = figure(asset, "bytes");
     int64_t older = older_than(t, asset, limit);
-    if (strcmp(key, "max_msgs") == 0) {
+    bool counts = strcmp(key, "max_msgs") == 0;
+    if ((counts || strcmp(key, "max_bytes") == 0) &&
+        json_is_true(json_object_get(asset, "discards_new"))) {
+        if ((counts ? messages : bytes) >= limit)
+            printf("    would keep its messages and refuse new ones: the stream is full\n");
+    } else if (counts) {
         say_messages("", messages - limit, asset, loss);
     } else if (strcmp(key, "max_bytes") == 0 && bytes > limit) {
         double kept = (double)messages * (double)limit / (double)bytes;
@@ -137,6 +142,7 @@ static void choose(const struct policy_set *set, const json_t *asset, struct pol
     struct text acks = policy_text_in(asset, "ack_policy");
     struct stream_config stream = {.name = policy_text_in(asset, "stream"),
                                    .sealed = json_is_true(json_object_get(asset, "exempt"))};
+    stream.source_count = json_is_true(json_object_get(asset, "copies"));
     struct consumer_config consumer = {.name = policy_text_in(asset, "consumer"),
                                        .sourcing =
                                            json_is_true(json_object_get(asset, "sourcing"))};

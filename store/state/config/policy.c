@@ -152,14 +152,18 @@ static bool any_matches(const struct text *filters, size_t count, struct text su
     return false;
 }
 
-/* A rule for all consumers also matches those that read the dead letters. A loop there would stop
+/* A mirror or source would skip a message that is too large, and never copy it again.
+ * A rule for all consumers also matches those that read the dead letters. A loop there would stop
  * the dead letters of all the others. */
 static bool setting_fits(const struct policy_setting *setting,
                          const struct stream_config *stream,
                          const struct consumer_config *consumer)
 {
     struct text subject = setting->parsed.text;
-    if (consumer == NULL) return true;
+    if (consumer == NULL) {
+        return stream->mirror_count + stream->source_count == 0 ||
+               setting->row->at != offsetof(struct stream_config, max_msg_size);
+    }
     if (!setting_keys_fits(setting->row, consumer->ack_policy)) return false;
     if (subject.bytes == 0 || !any_matches(stream->subjects, stream->subject_count, subject))
         return true;

@@ -100,6 +100,33 @@ def test_a_sealed_stream_keeps_its_messages(env):
     assert node.json("/policyz")["assets"] == [] and messages(client) == 5
 
 
+@pytest.mark.parametrize("retention", ["limits", "interest"])
+def test_sealing_and_a_restore_keep_what_a_policy_has_kept(env, retention):
+    node = start(env, "{ stream: S, set { max_msgs_per_subject: 5 } }", backups.ACCOUNTS)
+    client = backups.login(node)
+    make(client, max_msgs_per_subject=1, retention=retention)
+    consumer(client, "S", "c")
+    publish(client, "s.a", 10)
+    update(client, max_msgs_per_subject=1, retention=retention, sealed=True)
+    assert messages(client) == 5
+    words = "--dir", str(env.folder) + "/backup", "--server"
+    backups.tool(env, "backup", *words, backups.url(node))
+    (target,) = backups.start(env, "target")
+    restored = backups.login(target)
+    backups.tool(env, "restore", *words, backups.url(target))
+    assert messages(restored) == 5
+
+
+@pytest.mark.parametrize("copy", [{"mirror": {"name": "S"}}, {"sources": [{"name": "S"}]}])
+def test_a_size_limit_makes_no_copy_skip_messages(env, copy):
+    client = start(env, "{ stream: M, set { max_msg_size: 100 } }").client()
+    make(client)
+    client.api("STREAM.CREATE.M", {"name": "M", **copy})
+    for size in 1, 500, 1:
+        client.js_pub("s.a", b"x" * size)
+    eventually(lambda: messages(client, "M") == 3, what="the copies")
+
+
 def test_a_policy_makes_no_request_fail(env):
     rules = '{ stream: "*", set { max_bytes: 1GB, max_age: 1s, max_msg_size: 4096 } }\n'
     rules += '{ consumer: "*", set { max_ack_pending: 50, max_deliver: 1, ack_wait: 1h, inactive_threshold: 1h } }'

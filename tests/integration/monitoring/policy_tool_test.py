@@ -54,6 +54,18 @@ def test_a_trial_says_what_would_be_deleted_and_deletes_nothing(env):
     assert messages(client, "main-queue") == 30
 
 
+def test_a_trial_announces_no_deletion_in_a_stream_that_discards_new_messages(env):
+    node, client = start(env, "")
+    make(client, "full", ["full"], discard="new")
+    client.api("STREAM.CREATE.copy", {"name": "copy", "mirror": {"name": "full"}})
+    publish(client, "full", 10)
+    for limit in "max_msgs: 2", "max_bytes: 100":
+        rules = f"policies: [{{ stream: full, set {{ {limit} }} }}, {{ stream: copy, set {{ max_msg_size: 5 }} }}]"
+        shown = node.run("policy", node.url, "--try", env.file("next.conf", rules)).stdout
+        assert "would keep its messages and refuse new ones" in shown and "would delete nothing now" in shown
+        assert "max_msg_size" not in shown
+
+
 def test_a_trial_names_the_rules_that_match_nothing(env):
     node, _ = start(env, "")
     rules = """profile: ocis, policies: [
