@@ -15,9 +15,9 @@
 #define NUMBER_BYTES 8
 #define FILE_BYTES 16
 
-static const char *path_of(const struct log *l, char out[PATH_MAX])
+static const char *path_of(const char *dir, char out[PATH_MAX])
 {
-    (void)snprintf(out, PATH_MAX, "%s/" NAME, l->dir);
+    (void)snprintf(out, PATH_MAX, "%s/" NAME, dir);
     return out;
 }
 
@@ -31,24 +31,24 @@ static struct text encode(uint64_t batch, uint8_t bytes[FILE_BYTES])
 
 /* ---- loading ---- */
 
-int log_deferred_load(struct log *l)
+int log_deferred_load(struct env *env, const char *dir, struct log_deferred *d)
 {
     char path[PATH_MAX];
     uint8_t bytes[FILE_BYTES];
     size_t got = 0;
-    int rc = file_read(l->env, path_of(l, path), 0, bytes, sizeof bytes, &got);
+    int rc = file_read(env, path_of(dir, path), 0, bytes, sizeof bytes, &got);
     if (rc != 0) return rc == E_NOTFOUND ? 0 : rc;
     struct reader r = reader_of(bytes, got);
     uint64_t batch = reader_u64(&r);
     uint64_t checksum = reader_u64(&r);
-    l->deferred.found = true;
-    if (!r.bad && checksum == XXH3_64bits(bytes, NUMBER_BYTES)) l->deferred.found_batch = batch;
+    d->found = true;
+    if (!r.bad && checksum == XXH3_64bits(bytes, NUMBER_BYTES)) d->found_batch = batch;
     return 0;
 }
 
-bool log_deferred_unproven(const struct log *l, uint64_t batch)
+bool log_deferred_unproven(const struct log_deferred *d, uint64_t batch)
 {
-    return l->deferred.found && batch > l->deferred.found_batch;
+    return d->found && batch > d->found_batch;
 }
 
 /* ---- syncing ---- */
@@ -60,7 +60,7 @@ static void note_synced(const struct log *l, uint64_t batch)
     char path[PATH_MAX];
     uint8_t bytes[FILE_BYTES];
     struct env_file *file = NULL;
-    if (ops->file_open(l->env, path_of(l, path), ENV_WRITE, &file) != 0) return;
+    if (ops->file_open(l->env, path_of(l->dir, path), ENV_WRITE, &file) != 0) return;
     (void)ops->file_write(file, 0, encode(batch, bytes).at, FILE_BYTES);
     ops->file_close(file);
 }
@@ -153,7 +153,7 @@ uint64_t log_syncing_ns(const struct log *l)
 static int remove_file(const struct log *l)
 {
     char path[PATH_MAX];
-    int rc = l->env->ops->unlink(l->env, path_of(l, path));
+    int rc = l->env->ops->unlink(l->env, path_of(l->dir, path));
     return rc == 0 ? l->env->ops->dir_sync(l->env, l->dir) : rc;
 }
 

@@ -42,10 +42,10 @@ struct log_deferred {
     uint64_t took_ns; /* The worker owns it during a sync. */
 };
 
-/* Reads the file `synced`, before the segments are scanned. Blocks. */
-NODISCARD int log_deferred_load(struct log *l);
-/* Returns true if a power cut may have damaged this batch of the log that is being loaded. */
-bool log_deferred_unproven(const struct log *l, uint64_t batch);
+/* Reads the file `synced` of the log in `dir`, before its segments are scanned. Blocks. */
+NODISCARD int log_deferred_load(struct env *env, const char *dir, struct log_deferred *d);
+/* Returns true if a power cut may have damaged this batch of the log that is being read. */
+bool log_deferred_unproven(const struct log_deferred *d, uint64_t batch);
 /* Writes or deletes the file `synced`, after the loader has made the log durable. Blocks. */
 NODISCARD int log_deferred_start(struct log *l);
 /* Notes that the writer has finished its batch. */

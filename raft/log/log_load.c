@@ -445,7 +445,7 @@ int log_load(struct log *l)
 {
     int rc = l->env->ops->mkdir(l->env, l->dir);
     if (rc == 0) rc = load_meta(l);
-    if (rc == 0) rc = log_deferred_load(l);
+    if (rc == 0) rc = log_deferred_load(l->env, l->dir, &l->deferred);
     if (rc != 0) return rc;
     struct load d = {.l = l};
     rc = load_files(&d);

@@ -2,11 +2,13 @@
  *
  * Every batch has a stamp that is one above the last, in whatever file it lies. The first pass
  * finds the beginnings of all batches. The second replays their records in the order of the stamps,
- * and passes over a batch that is not intact. */
+ * and passes over a batch that is not intact. A batch whose deferred sync a power cut has prevented
+ * is no damage: the log ends there (log_deferred.h). */
 #include "raft/log/log_rescue.h"
 
 #include <stdlib.h>
 
+#include "raft/log/log_deferred.h"
 #include "raft/log/log_pack.h"
 #include "raft/log/log_seal.h"
 #include "raft/log/segment.h"
@@ -157,10 +159,16 @@ int log_rescue_read(const struct log_options *o, struct log_rescue *r)
     struct rescue_scan s = {.o = o, .owner = {o->identity, o->group}, .found = r};
     struct segment *segment = NULL;
     CHECK(r->count == 0);
+    struct log_deferred deferred = {0};
+    bool in_newest = false; /* The batch before this one lies in the newest segment. */
     int rc = o->env->ops->dir_list(o->env, o->dir, find_batches, &s);
+    if (log_deferred_load(o->env, o->dir, &deferred) != 0) r->unread = true;
     if (s.count != 0) qsort(s.batches, s.count, sizeof *s.batches, by_stamp);
     for (size_t i = 0; rc == 0 && s.rc == 0 && i < s.count; i++) {
         const struct batch_place *b = &s.batches[i];
+        if (in_newest && b->stamp != b[-1].stamp + 1 &&
+            log_deferred_unproven(&deferred, b[-1].stamp + 1))
+            break;
         if (segment == NULL || b->file != b[-1].file) {
             segment_close(segment);
             segment = NULL;
@@ -168,6 +176,8 @@ int log_rescue_read(const struct log_options *o, struct log_rescue *r)
         }
         bool intact = rc == 0 && (b->head.kind != LOG_PAGE_BATCH || replay_batch(&s, segment, b));
         if (intact && b->stamp == s.entry_stamp + 1) s.entry_stamp = b->stamp;
+        if (in_newest && !intact && log_deferred_unproven(&deferred, b->stamp)) break;
+        if (b->page == 0 && b->file == s.batches[s.count - 1].file) in_newest = true;
     }
     segment_close(segment);
     free(s.batches);

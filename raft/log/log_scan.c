@@ -181,7 +181,7 @@ static int judge_tail(struct reading *r)
         uint64_t at = (uint64_t)number * LOG_PAGE_BYTES + sector * LOG_PAGE_SECTOR_BYTES;
         if (state == LOG_PAGE_OLDER || state == LOG_PAGE_ZERO) continue;
         scan->torn_pages = number - r->l->open_page + 1;
-        if (log_deferred_unproven(r->l, r->l->next_batch)) continue;
+        if (log_deferred_unproven(&r->l->deferred, r->l->next_batch)) continue;
         if (state == LOG_PAGE_BAD) return damaged(r, at, "bad checksum");
         if (state == LOG_PAGE_NEWER) return damaged(r, at, "a batch before this one is damaged");
     }
@@ -203,7 +203,7 @@ static int next_batch(struct reading *r)
         if (rc != 0) return rc;
     }
     r->l->chain = chain;
-    if (!log_deferred_unproven(r->l, r->l->next_batch - 1)) scan->last_page = r->l->open_page;
+    if (!log_deferred_unproven(&r->l->deferred, r->l->next_batch - 1)) scan->last_page = r->l->open_page;
     r->l->open_page += r->pages;
     r->l->next_batch++;
     return 0;

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+import backups
 import injection
 import replicated
 from servers import eventually
@@ -79,6 +80,18 @@ def test_the_log_ends_before_the_first_write_that_a_power_cut_took(env, still_de
     assert values(node.start())[9:] == [f"<value {number}>" for number in (9, 50, 51, 52)]
 
 
+def test_a_stopped_store_is_backed_up_as_far_as_a_power_cut_has_left_it(env):
+    node = start(env)
+    publish(node, 20)
+    node.kill()
+    lose_page(node, 10)
+    backups.tool(env, "backup", "--store", node.store, "--dir", f"{env.folder}/backup")
+    system = "accounts { SYS { users: [{user: sys, password: sys}] } }\nsystem_account: SYS"
+    (target,) = backups.start(env, "target", config=system)
+    backups.tool(env, "restore", "--dir", f"{env.folder}/backup", "--server", backups.url(target.wait_jetstream()))
+    assert values(target) == [f"<value {number}>" for number in range(10)]
+
+
 def test_damage_to_a_synced_write_is_still_corruption(env):
     node = start(env, "50ms")
     publish(node, 20)
@@ -86,6 +99,7 @@ def test_damage_to_a_synced_write_is_still_corruption(env):
     eventually(lambda: publish(node, 1, first=20) or node.metric(SYNCS) >= syncs + 2, 30, "two syncs", every=0.1)
     node.kill()
     lose_page(node, 10)
+    backups.tool(env, "backup", "--store", node.store, "--dir", f"{env.folder}/backup", status=75)
     assert node.start(wait=False).process.wait(60) != 0
     assert "is corrupt" in node.log()
 
