@@ -112,7 +112,8 @@ static void differs(struct diff *d,
 {
     char old[256], new[256];
     const char *path = path_of(d, s, k);
-    bool of_member = strncmp(path, "cluster.", 8) == 0 || strcmp(path, "server_name") == 0;
+    bool of_member = strncmp(path, "cluster.", 8) == 0 || strcmp(path, "server_name") == 0 ||
+                     strcmp(path, "jetstream.deferred_sync") == 0;
     if (of_member && joins_cluster(d)) return;
     if (k->effect == CONF_LIVE || k->effect == CONF_LATER) {
         tell(d, path, k->effect == CONF_LATER);

@@ -87,9 +87,10 @@ def test_config_shows_each_value_with_its_origin_and_no_secret(env):
     assert run(env, "config", "-c", "a.conf").returncode == 1
 
 
-def test_a_reload_that_adds_a_cluster_restarts_the_process_with_its_data(env):
+@pytest.mark.parametrize("single", ["ping_max: 2", 'jetstream { deferred_sync: "1h" }'])
+def test_a_reload_that_adds_a_cluster_restarts_the_process_with_its_data(env, single):
     env.only_gannet()
-    server = env.server("-c", env.file("a.conf", "ping_max: 2\n"))
+    server = env.server("-c", env.file("a.conf", single))
     server.client().api("STREAM.CREATE.S", {"name": "S"})
     server.client().js_pub("S", "kept")
     env.file("a.conf", f"cluster {{ name: grown, listen: 127.0.0.1:{servers.free_port()} }}\n")
