@@ -53,7 +53,7 @@ static void print_lower(const struct stream *s,
 
 static int64_t oldest_age_ns(const struct stream *s, int64_t now_ns)
 {
-    struct store_counts counts = stream_counts(s);
+    struct store_counts counts = store_stream_counts(s->store);
     return counts.msgs == 0 ? 0 : now_ns - counts.first_ns;
 }
 

@@ -78,6 +78,8 @@ def test_a_restore_names_expired_messages_and_consumers_with_lower_limits(env):
     backups.add_consumer(client, "S", "c", inactive_threshold=backups.HOUR_NS)
     client.api("STREAM.CREATE.BRIEF", {"name": "BRIEF", "max_age": 3 * 10**9})
     client.js_pub("S", b"kept")
+    client.api("STREAM.CREATE.YOUNG", {"name": "YOUNG", "max_age": backups.HOUR_NS})
+    client.js_pub("YOUNG", b"young")
 
     def back_up_a_message():
         client.js_pub("BRIEF", b"brief")
@@ -91,3 +93,4 @@ def test_a_restore_names_expired_messages_and_consumers_with_lower_limits(env):
     assert "stream S of account A has max_age 0.1s in the target" in said
     assert "consumer c of stream S of account A has inactive_threshold 3600s in the target" in said
     assert "stream BRIEF of account A has messages past its max_age" in said
+    assert "YOUNG" not in said
