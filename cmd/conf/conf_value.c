@@ -175,6 +175,11 @@ bool conf_value_ns(struct conf *c, const struct conf_node *n, int64_t *out)
         return true;
     }
     struct conf_node word = unquoted(n);
+    if (word.kind == CONF_STRING) {
+        conf_value_error(c, n, "%s: \"%.40s\" is no duration; write it like \"2s\", \"5m\" or \"24h\"",
+                         n->key == NULL ? "value" : n->key, n->text);
+        return false;
+    }
     double seconds = word.kind == CONF_INT ? (double)word.number : word.real;
     if ((word.kind != CONF_INT && word.kind != CONF_FLOAT) || !(seconds > -9e9 && seconds < 9e9))
         return wrong_kind(c, n, "a duration like \"2s\"");

@@ -7,6 +7,7 @@
 #include "cmd/common/dial.h"
 #include "cmd/common/variable.h"
 #include "cmd/tool/tool_client.h"
+#include "store/base/err.h"
 
 #define BAD_ADDRESS (-2)
 #define REFUSAL_BYTES_MAX 200
@@ -29,7 +30,8 @@ static bool ask_system_account(const struct doctor_question *q, struct writer *a
     if (rc == 0) {
         writer_put(answer, reply.at, reply.bytes);
     } else {
-        (void)fail(q, client.error, connected ? ". Is the user in the system account?" : "");
+        const char *why = connected && rc == E_NOTFOUND ? "no server answers" : client.error;
+        (void)fail(q, why, connected ? ". Is the user in the system account?" : "");
     }
     tool_client_close(&client);
     return rc == 0;

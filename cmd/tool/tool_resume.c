@@ -7,6 +7,7 @@
 #include "cmd/tool/tools.h"
 #include "store/base/err.h"
 #include "store/state/config/fields.h"
+#include "store/state/config/js_errors.h"
 
 static const char usage[] =
     "usage: gannet resume --stream NAME [--account NAME] [--server URL] [login options]\n"
@@ -38,6 +39,9 @@ static int resume(struct tool_client *c, struct arena *a, const char *account, c
     int rc = tool_client_ask(c, a, subject, TEXT(""), &outcome_table, &outcome);
     if (rc == E_NOTFOUND) return fail(TEXT("the server has an earlier version or no JetStream"));
     if (rc != 0) return fail(text_of(c->error));
+    if (outcome.error != NULL && outcome.error->err_code == JS_NOT_ENABLED_FOR_ACCOUNT)
+        return fail(TEXT("JetStream is not enabled for the account. A user of the system account "
+                         "must give --account, and any other user must leave it out"));
     if (outcome.error != NULL) return fail(outcome.error->description);
     if (outcome.resumed == 0) return fail(TEXT("the stream has no suspended work"));
     printf("Resumed the work of stream %s: %" PRIu64 " suspension%s ended\n", stream,

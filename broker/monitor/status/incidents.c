@@ -28,7 +28,7 @@ static const struct incident_row {
     {"FILE-FAILED", CONDITION_RECENT_ERROR, "could not write or delete a file"},
     {"STATE-DIFFERS", CONDITION_RECENT_ERROR, "found that the nodes' states differ"},
     {"STORE-CORRUPT", CONDITION_RECENT_ERROR, "found corrupt data in its store"},
-    {"FRONT-EXPIRED", CONDITION_RECENT_ERROR, "dropped requests because its session had expired"},
+    {"FRONT-EXPIRED", CONDITION_RECENT_ERROR, "lost its session and any requests in flight"},
     {"ISSUER-KEYS-UNAVAILABLE", CONDITION_RECENT_ERROR, "could not get the keys of a token issuer"},
     {"LEAF-DROPPED", CONDITION_REQUESTS_REFUSED, "dropped a message on a leaf link"},
     {"ACCOUNT-JWT-REFUSED", CONDITION_RECENT_ERROR, "could not use the JWT of an account"},

@@ -13,8 +13,8 @@
 #define EXPIRY_PAUSE_NS (250 * NS_PER_MS)
 #define ADVICE "; stop the source's clients, delete the stream at the target and import it again"
 #define LIMITS_ADVICE                                                                              \
-    "; check max_bytes and the retention at the source, delete the stream at the target and "      \
-    "import it again"
+    "; check max_bytes and the retention at the source and the policies of the target, delete "    \
+    "the stream at the target and import it again"
 
 struct side {
     struct import_server *server;

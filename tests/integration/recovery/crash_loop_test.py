@@ -110,7 +110,7 @@ def test_work_that_crashes_twice_is_suspended_until_it_is_resumed(env, monkeypat
     client = eventually(lambda: backups.login(nodes[-1]), 30)
     assert suspended(nodes[-1]) and messages(client, filled) < count
     resume = ("resume", "--stream", "BAD", "--account", "A", "--server")
-    backups.tool(env, *resume, backups.url(nodes[-1], "b"), status=1)
+    assert "must leave it out" in backups.tool(env, *resume, backups.url(nodes[-1], "b"), status=1)
     backups.tool(env, *resume, backups.url(nodes[-1]))
     eventually(lambda: messages(client, filled) >= count, 30)
     assert not suspended(nodes[-1])

@@ -279,7 +279,7 @@ static const struct bad_case {
     {"max_payload: 65MiB", "f:1:1: max_payload: must be from 1 to 67108864"},
     {"debug: 1", "f:1:1: debug: expected a boolean, but got a number"},
     {"ping_interval: soon",
-     "f:1:1: ping_interval: expected a duration like \"2s\", but got a string"},
+     "f:1:1: ping_interval: \"soon\" is no duration; write it like \"2s\", \"5m\" or \"24h\""},
     {"cluster: 5", "f:1:1: cluster: expected a map, but got a number"},
     {"server_name: {}", "f:1:1: server_name: expected a string, but got a map"},
     {"listen: nowhere", "f:1:1: listen: could not parse address string \"nowhere\""},
