@@ -59,7 +59,8 @@ def test_it_is_hardened(env):
     assert "GNU_RELRO" in elf
     assert re.search(r"GNU_STACK.* RW ", elf)
     # Debian's libraries bring these symbols too, so look at Gannet's own code.
-    own = run("nm", "--undefined-only", ROOT / "build/libroom_cmd.a")
+    # nm would list the objects' link-time code, which has neither symbol yet.
+    own = run("readelf", "--wide", "--symbols", ROOT / "build/libroom_cmd.a")
     assert "__stack_chk_fail" in own
     assert "__snprintf_chk" in own
 

@@ -35,10 +35,16 @@ def make_hub(env):
         yield make
 
 
+def wait_linked(hub, front):
+    """Waits for the front's links to all nodes. A node whose only front falls silent draws no conclusion from that."""
+    fronts.wait_served(front)
+    eventually(lambda: len(fronts.session_of(front)["links"]) == len(hub.nodes), WAIT_S, "a link to each node")
+
+
 def served(hub, *names):
     made = [hub.front(name) for name in names]
     for front in made:
-        fronts.wait_served(front)
+        wait_linked(hub, front)
     return made
 
 
@@ -327,6 +333,7 @@ def test_a_living_service_is_never_withdrawn(make_hub):
     hub.nodes.start().wait_jetstream()
     for front in (first, second, canary):
         settle(front, hub.nodes[0])
+        wait_linked(hub, front)
     deaf = hub.nodes.leader()
     hub.cables[deaf.name].to_hub.clear()  # Only the leader hears no front.
     canary.send_signal(signal.SIGSTOP)  # Its withdrawal shows that the others have had their time.

@@ -118,6 +118,10 @@ def test_a_pull_without_acks_from_an_interest_stream_waits_for_its_reader(env, s
     consumer(admin, "S", "C", ack_policy="none")
     backups.fill(admin, "s.a", COUNT, SIZE)
     node = nodes[0] if size == 1 else next(node for node in nodes if node.meta()["leader"] != node.name)
+    if size > 1:  # The reader's node tells the leader to pause, so the leader must not commit without that node.
+        next(other for other in nodes if other.name not in (node.name, node.meta()["leader"])).kill()
+    admin = backups.login(node)
+    assert info(admin, "S", "C")["num_pending"] == COUNT
     sub = pull(stalled(node), "C")
     eventually(lambda: max(pending(node)) > MIB, 30)
     for _ in range(30):  # Rounds through the log, in which the node could have sent more.
