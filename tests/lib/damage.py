@@ -42,7 +42,7 @@ def settle(node: Node) -> None:
 
 
 def stop_damaged(node: Node) -> None:
-    """Stops a node that has a damaged file. If it meets the damage while it stops, it exits with 75 and does not restart."""
+    """Stops a node with a damaged file. It exits with 75 if it meets the damage while it stops."""
     if node.stop() == 75:
         log = Path(node.log_path).read_bytes()[node.process.log_start :].decode(errors="replace")
         assert "(LOG-CORRUPT)" in log.partition("Initiating Shutdown")[2], log[-2000:]
