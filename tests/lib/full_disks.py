@@ -12,7 +12,7 @@ from servers import Cluster, Node, eventually
 def on_disks(env: runner.Env, kind: type, test: Callable[[Cluster, list], None], *args: str) -> None:
     """Calls `test` with three nodes and their disks, which are of this kind."""
     nodes = env.cluster(3, *args, start=False)
-    own = [kind(node.store) for node in nodes]
+    own = [kind(node.monitored().store) for node in nodes]
     try:
         if not all(disk.mounted for disk in own):
             raise runner.Skip("only root can mount a disk")

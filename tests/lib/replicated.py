@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import natsraw
@@ -50,6 +51,22 @@ def follower_of(nodes: Iterable[Node]) -> tuple[Node, Cluster]:
     nodes = Cluster(nodes)
     follower = nodes.others(nodes.leader("S"))[0]
     return follower, nodes.others(follower)
+
+
+@contextlib.contextmanager
+def left_behind(away: Node, others: Iterable[Node]) -> Iterator[None]:
+    """Stops a node for the block, and then waits until the others have trimmed their logs past its last entry.
+
+    They trim only what their stores have flushed. They need a monitoring port.
+    """
+
+    def logs() -> list[dict[str, int]]:
+        return [group["wal"] for node in others for groups in node.json("/raftz").values() for group in groups.values()]
+
+    away.stop()
+    last = max(log["last_seq"] for log in logs())
+    yield
+    eventually(lambda: min(log["first_seq"] for log in logs()) > last + 2, 60, "the trimming of the logs")
 
 
 def all_current(node: Node, name: str = "S") -> bool:

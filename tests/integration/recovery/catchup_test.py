@@ -4,7 +4,7 @@ import os
 import time
 
 import replicated
-from replicated import Publisher, follower_of, stream_state
+from replicated import Publisher, follower_of, left_behind, stream_state
 from servers import eventually
 
 LOG_MAX = 1 << 20
@@ -14,7 +14,11 @@ FETCHING, HERE = "Catch-up: this node cannot catch up from the log", "Starting a
 
 def three(env):
     env.only_gannet("how much log is kept is Gannet's own key")
-    return replicated.three(env, CONF)
+    nodes = env.cluster(3, "-c", env.file("cluster.conf", CONF), start=False)
+    for node in nodes:
+        node.monitored()
+    replicated.make(nodes.start().wait_jetstream()[0])
+    return nodes
 
 
 def fill(node, count, bytes_each=16 << 10, subject="s.bulk"):
@@ -46,8 +50,8 @@ def reads_all(node, count, subject="s.bulk"):
 def test_a_node_that_was_away_for_longer_than_the_log_catches_up(env):
     nodes = three(env)
     away, others = follower_of(nodes)
-    away.stop()
-    fill(others[0], 1500)
+    with left_behind(away, others):
+        fill(others[0], 1500)
     publisher = Publisher(others).start()
     away.start()
     away.wait_log(HERE, 60)
@@ -80,8 +84,8 @@ def check_bulk_and_numbers(acked, nodes, count):
 def test_a_fetch_that_is_killed_goes_on(env):
     nodes = three(env)
     away, others = follower_of(nodes)
-    away.stop()
-    fill(others[0], 3000)
+    with left_behind(away, others):
+        fill(others[0], 3000)
     for wait in (0.0, 0.05, 0.2):
         seen = away.log().count(FETCHING)
         if HERE in away.log():
@@ -100,8 +104,8 @@ def test_a_fetch_that_is_killed_goes_on(env):
 def test_a_source_that_is_killed_is_replaced(env):
     nodes = three(env)
     away, others = follower_of(nodes)
-    away.stop()
-    fill(others[0], 3000)
+    with left_behind(away, others):
+        fill(others[0], 3000)
     away.start(wait=False)
     away.wait_log(FETCHING, 60)
     source = next(n for n in others if "checkpoint at" in n.log())
@@ -122,8 +126,8 @@ def test_who_connects_to_an_emptied_node_may_stay(env):
     the other would overtake itself."""
     nodes = three(env)
     away, others = follower_of(nodes)
-    away.stop()
-    fill(others[0], 3000)
+    with left_behind(away, others):
+        fill(others[0], 3000)
     away.wipe()
     away.start(wait=False)
     away.wait_ready(80)
@@ -142,10 +146,10 @@ def test_a_lost_disk_is_not_ready_until_it_is_filled(env):
     """Who goes from machine to machine as /readyz allows never takes the second copy away."""
     nodes = three(env)
     away, others = follower_of(nodes)
-    away.stop()
-    fill(others[0], 3000)
+    with left_behind(away, others):
+        fill(others[0], 3000)
     away.wipe()
-    away.monitored().start(wait=False)
+    away.start(wait=False)
     probes = ("/healthz?js-server-only=true", "/readyz")
     eventually(lambda: all(away.get(path).status == 200 for path in probes), 60, "readiness")
     c = others[0].client()

@@ -7,7 +7,7 @@ import disks
 from damage import CLASSES, change
 from full_disks import change_a_consumer, holds_all, on_disks, publish, refused
 from natsraw import ApiError, Closed, Timeout
-from replicated import follower_of, make
+from replicated import follower_of, left_behind, make
 from runner import Skip
 from servers import eventually
 
@@ -189,8 +189,8 @@ def more_than_half_full(nodes, _):
     (node, others), acked = follower_of(nodes), {}
     publish(node, acked, 5)
     publish_megabytes(node, 170)
-    node.stop()
-    publish_megabytes(others[0], 40)
+    with left_behind(node, others):
+        publish_megabytes(others[0], 40)
     heals(1)  # its state is too old
     node.stop()
     change(CLASSES["meta"][0](node), "delete", None, None)
