@@ -17,8 +17,11 @@
  * Blocks of messages that are damaged in a good state stay where they are: they are refused to who
  * asks for them, and all others are served. But the node ends when one of them is to be removed,
  * for its age or by a client, and again at each start: so on demand they are given up. */
+#include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -284,8 +287,11 @@ int tool_salvage(int argc, char **argv)
         return EXIT_USAGE;
     }
     struct store *store = NULL;
+    /* A node holds this lock while it runs. Even a failed open can disturb its files. */
+    int lock = openat(AT_FDCWD, j.quarantine.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     do {
-        j.store_rc = open_store(&j, MIB(16), &store);
+        bool in_use = lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+        j.store_rc = in_use ? E_BUSY : open_store(&j, MIB(16), &store);
     } while (j.store_rc == E_BUSY && tool_wait_again(&wait));
     if (j.store_rc == 0) store_close(store);
     struct boots boots;
@@ -300,6 +306,7 @@ int tool_salvage(int argc, char **argv)
     if (rc != 0) printf("%s: %s; nothing was changed\n", j.log_dir, err_text(rc));
     if (rc == 0) rc = salvage(&j);
     log_rescue_free(&j.rescued);
+    if (lock >= 0) (void)close(lock);
     env_uv_free(j.env);
     return rc == 0 ? 0 : EXIT_CORRUPT;
 }
