@@ -22,7 +22,7 @@ import servers  # noqa: E402
 
 ALERTS = ROOT / "deploy/helm/gannet/files/alerts.yml"
 METRICS_PAGE = ROOT / "deploy/docs/metrics.md"
-MONITORING_PAGE = ROOT / "deploy/docs/monitoring.md"
+CONDITIONS_PAGE = ROOT / "deploy/docs/conditions.md"
 MARK = "<!-- The rest of this page is written by tests/docs/monitoring_docs.py. -->\n"
 
 # The first pattern that matches a name decides its section.
@@ -115,7 +115,7 @@ def generate(node: servers.Node) -> dict[pathlib.Path, str]:
     return {
         ALERTS: alerts(conditions),
         METRICS_PAGE: with_rest(METRICS_PAGE, metrics_tables(node.text("/metrics"))),
-        MONITORING_PAGE: with_rest(MONITORING_PAGE, conditions_table(conditions)),
+        CONDITIONS_PAGE: with_rest(CONDITIONS_PAGE, conditions_table(conditions)),
     }
 
 
