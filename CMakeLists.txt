@@ -84,6 +84,8 @@ target_link_libraries(gannet room_cmd)
 target_link_options(gannet PRIVATE ${GANNET_OLD_GLIBC})
 if(NOT GANNET_SANITIZE) # Sanitizers bring their own allocator.
   target_link_libraries(gannet lib::jemalloc)
+  # Objects for link-time optimization do not list their calls of malloc, so the linker would skip the archive.
+  target_link_options(gannet PRIVATE LINKER:--undefined=malloc)
 endif()
 add_custom_command(TARGET gannet POST_BUILD
   COMMAND ${CMAKE_COMMAND} -E create_symlink gannet $<TARGET_FILE_DIR:gannet>/nats-server)

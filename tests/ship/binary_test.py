@@ -65,6 +65,11 @@ def test_it_is_hardened(env):
     assert "__snprintf_chk" in own
 
 
+def test_it_allocates_with_jemalloc_and_its_own_settings(env):
+    statistics = attempt(env.binary, "-v", env={**os.environ, "MALLOC_CONF": "stats_print:true"}).stderr
+    assert "opt.narenas: 2\n" in statistics
+
+
 def test_the_command_the_log_and_varz_name_the_commit(env):
     commit = run("git", "-C", ROOT, "rev-parse", "--short=7", "HEAD").strip()
     short, long = run(env.binary, "-v"), run(env.binary, "version")
