@@ -184,7 +184,7 @@ struct matches *router_enter(struct router *r, struct account_router *ar, struct
     struct matches *m = subject_cache_get(&ar->cache, hash, subject);
     ar->match_count++;
     if (m == NULL || list_linked(&m->in_use)) {
-        bool keep = m == NULL && subject_cache_wants(&ar->cache, hash);
+        bool keep = m == NULL && subject_cache_wants(&r->sightings, hash);
         m = keep || r->pool_count == 0 ? matches_new() : r->pool[--r->pool_count];
         subject_trie_match(&ar->trie, subject, m);
         if (keep) subject_cache_put(&ar->cache, hash, subject, m);

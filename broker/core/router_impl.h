@@ -43,6 +43,7 @@ struct router {
     struct text *served; /* A stack like `choices`: see router_outcome. */
     size_t served_count, served_max;
     node_id deputy; /* on a bystander: whose engine stands in for ours; 0: not chosen */
+    struct subject_sightings sightings;
 };
 
 /* Returns what a subject reaches. The result stays valid until router_leave. */

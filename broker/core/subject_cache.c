@@ -15,28 +15,42 @@ static void cache_drop(struct subject_cache *c, struct cache_entry **slot)
 
 void subject_cache_drop_all(struct subject_cache *c)
 {
-    if (c->entries == NULL) return;
-    for (size_t i = 0; i < SUBJECT_CACHE_SETS * SUBJECT_CACHE_WAYS; i++) {
-        cache_drop(c, &c->entries[i]);
+    for (size_t i = 0; i < c->set_count; i++) {
+        for (size_t way = 0; way < SUBJECT_CACHE_WAYS; way++)
+            cache_drop(c, &c->sets[i].ways[way]);
     }
 }
 
 void subject_cache_free(struct subject_cache *c)
 {
     subject_cache_drop_all(c);
-    free(c->entries);
-    free(c->seen);
+    free(c->sets);
+}
+
+/* Doubles a table that is half full. The entries are dropped, and come back when they are used. */
+static void cache_grow(struct subject_cache *c)
+{
+    if (c->set_count == SUBJECT_CACHE_SETS_MAX) return;
+    if (c->count < (size_t)c->set_count * SUBJECT_CACHE_WAYS / 2) return;
+    subject_cache_free(c);
+    c->set_count = c->set_count == 0 ? SUBJECT_CACHE_SETS_MIN : 2 * c->set_count;
+    c->sets = check_alloc(c->set_count * sizeof *c->sets);
+}
+
+static uint32_t cache_place(const struct subject_cache *c, uint64_t hash)
+{
+    return (uint32_t)hash & (c->set_count - 1);
 }
 
 static struct cache_entry **cache_set(struct subject_cache *c, uint64_t hash)
 {
-    return &c->entries[(hash % SUBJECT_CACHE_SETS) * SUBJECT_CACHE_WAYS];
+    return c->sets[cache_place(c, hash)].ways;
 }
 
 /* Counters only grow, so their sum is the same exactly when none of them moved. */
 static uint64_t cache_generation(const struct subject_cache *c, uint32_t one, uint32_t two)
 {
-    return (uint64_t)c->generation + c->one[one] + c->two[two];
+    return (uint64_t)c->generation + c->sets[one].one + c->sets[two].two;
 }
 
 static bool cache_is(const struct cache_entry *e, uint64_t hash, struct text subject)
@@ -47,7 +61,7 @@ static bool cache_is(const struct cache_entry *e, uint64_t hash, struct text sub
 
 struct matches *subject_cache_get(struct subject_cache *c, uint64_t hash, struct text subject)
 {
-    if (c->entries == NULL) return NULL;
+    if (c->sets == NULL) return NULL;
     struct cache_entry **set = cache_set(c, hash);
     for (size_t i = 0; i < SUBJECT_CACHE_WAYS; i++) {
         struct cache_entry *e = set[i];
@@ -62,11 +76,10 @@ struct matches *subject_cache_get(struct subject_cache *c, uint64_t hash, struct
     return NULL;
 }
 
-bool subject_cache_wants(struct subject_cache *c, uint64_t hash)
+bool subject_cache_wants(struct subject_sightings *seen, uint64_t hash)
 {
-    if (c->seen == NULL) c->seen = check_alloc(SUBJECT_CACHE_SEEN * sizeof *c->seen);
     uint32_t mark = (uint32_t)(hash >> 32) | 1;
-    uint32_t *slot = &c->seen[hash % SUBJECT_CACHE_SEEN];
+    uint32_t *slot = &seen->marks[hash % SUBJECT_CACHE_SEEN];
     if (*slot == mark) return true;
     *slot = mark;
     return false;
@@ -79,8 +92,8 @@ cache_buckets(struct subject_cache *c, struct text subject, uint32_t *one, uint3
     struct text rest = subject, first = text_cut(&rest, '.'), both = subject;
     (void)text_cut(&rest, '.');
     if (rest.at != NULL) both.bytes = (size_t)(rest.at - subject.at) - 1;
-    *one = (uint32_t)(map_hash(c->seed, first) % SUBJECT_CACHE_BUCKETS);
-    *two = (uint32_t)(map_hash(c->seed + 1, both) % SUBJECT_CACHE_BUCKETS);
+    *one = cache_place(c, map_hash(c->seed, first));
+    *two = cache_place(c, map_hash(c->seed + 1, both));
 }
 
 void subject_cache_put(struct subject_cache *c,
@@ -88,9 +101,7 @@ void subject_cache_put(struct subject_cache *c,
                        struct text subject,
                        struct matches *m)
 {
-    if (c->entries == NULL) {
-        c->entries = check_alloc(SUBJECT_CACHE_SETS * SUBJECT_CACHE_WAYS * sizeof(void *));
-    }
+    cache_grow(c);
     size_t pointers = m->sub_count + m->member_count;
     if (c->pointers + pointers > SUBJECT_CACHE_POINTERS_MAX) subject_cache_drop_all(c);
     struct cache_entry *e = check_alloc(sizeof *e + subject.bytes);
@@ -112,7 +123,7 @@ void subject_cache_put(struct subject_cache *c,
 
 void subject_cache_changed(struct subject_cache *c, struct text subject)
 {
-    if (c->entries == NULL) return;
+    if (c->sets == NULL) return;
     struct text rest = subject, token;
     size_t literal = 0;
     bool wild = false;
@@ -131,9 +142,9 @@ void subject_cache_changed(struct subject_cache *c, struct text subject)
     uint32_t one, two;
     cache_buckets(c, subject, &one, &two);
     if (literal >= 2) {
-        c->two[two]++;
+        c->sets[two].two++;
     } else if (literal == 1) {
-        c->one[one]++;
+        c->sets[one].one++;
     } else {
         c->generation++;
     }

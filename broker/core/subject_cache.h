@@ -1,5 +1,5 @@
 /* subject_cache.h - what literal subjects reach, kept while it stays true. Bounded: sets of four
- * entries, and a budget for what they point at.
+ * entries, and a budget for what they point at. Each account has one, so it starts small.
  *
  * A subscription to a literal subject drops that one entry. One with wildcards moves a generation:
  * of all, or, where its first one or two tokens are literal (`_INBOX.x.*`), of the subjects that
@@ -9,10 +9,10 @@
 
 #include "broker/core/subject_trie.h"
 
-#define SUBJECT_CACHE_SETS 1024
+#define SUBJECT_CACHE_SETS_MIN 64
+#define SUBJECT_CACHE_SETS_MAX 1024
 #define SUBJECT_CACHE_WAYS 4
-#define SUBJECT_CACHE_SEEN 4096
-#define SUBJECT_CACHE_BUCKETS 1024
+#define SUBJECT_CACHE_SEEN 16384
 #define SUBJECT_CACHE_POINTERS_MAX (1u << 20) /* 8 MiB an account */
 
 struct cache_entry {
@@ -22,13 +22,20 @@ struct cache_entry {
     size_t subject_bytes;
     char subject[];
 };
+struct cache_set {
+    struct cache_entry *ways[SUBJECT_CACHE_WAYS];
+    uint32_t one, two; /* The generations of the prefixes of one and two tokens that hash here. */
+};
+/* The subjects that were seen lately. The caches of all accounts share it. It starts zeroed. */
+struct subject_sightings {
+    uint32_t marks[SUBJECT_CACHE_SEEN];
+};
 /* It starts zeroed, with a random seed. */
 struct subject_cache {
     uint64_t seed;
-    struct cache_entry **entries; /* sets x ways; allocated at the first store */
-    uint32_t *seen;
+    struct cache_set *sets; /* NULL until the first store. */
+    uint32_t set_count;     /* A power of two. */
     uint32_t generation, turn;
-    uint32_t one[SUBJECT_CACHE_BUCKETS], two[SUBJECT_CACHE_BUCKETS];
     size_t count, pointers;
     uint64_t hits;
 };
@@ -37,7 +44,7 @@ void subject_cache_free(struct subject_cache *c);
 /* NULL: not there, or not true any more. `hash` is map_hash of the seed and the subject. */
 struct matches *subject_cache_get(struct subject_cache *c, uint64_t hash, struct text subject);
 /* True at the second sight: the caller then makes a result to keep. */
-bool subject_cache_wants(struct subject_cache *c, uint64_t hash);
+bool subject_cache_wants(struct subject_sightings *seen, uint64_t hash);
 /* Takes over the result. It is freed once it is replaced and refs is 0: see subject_cache_release.
  */
 void subject_cache_put(struct subject_cache *c,

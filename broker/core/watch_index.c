@@ -5,21 +5,23 @@
 #include "broker/account/subject.h"
 #include "store/base/map.h"
 
-#define LISTS 256
+#define SLOTS_MIN 16
+#define SLOTS_MAX 4096
+#define WATCHES_PER_SLOT 4
 
-struct watch_lists {
-    struct list whole[LISTS];
-    struct list prefixed[ROUTER_WATCH_PREFIXES][LISTS];
+struct watch_slot {
+    struct list whole;
+    struct list prefixed[ROUTER_WATCH_PREFIXES];
 };
 
 void watch_index_free(struct watch_index *x)
 {
-    free(x->lists);
+    free(x->slots);
 }
 
-static size_t slot(const struct watch_index *x, struct text t)
+static struct watch_slot *slot(const struct watch_index *x, struct text t)
 {
-    return map_hash(x->seed, t) % LISTS;
+    return &x->slots[map_hash(x->seed, t) & (x->slot_count - 1)];
 }
 
 /* Finds the prefixes of one, two and three literal tokens that another token follows. Returns how
@@ -36,27 +38,40 @@ static size_t prefixes_of(struct text subject, struct text *out)
     return count;
 }
 
-static struct watch_lists *lists_new(void)
+static void link_watch(struct watch_index *x, struct router_watch *w)
 {
-    struct watch_lists *lists = check_alloc(sizeof *lists);
-    for (size_t i = 0; i < LISTS; i++) {
-        list_init(&lists->whole[i]);
+    struct text prefixes[ROUTER_WATCH_PREFIXES];
+    size_t count = prefixes_of(w->subject, prefixes);
+    list_push_back(&slot(x, w->subject)->whole, &w->node);
+    for (size_t depth = 0; depth < ROUTER_WATCH_PREFIXES; depth++)
+        w->prefixed[depth] = (struct list_node){0};
+    for (size_t depth = 0; depth < count; depth++)
+        list_push_back(&slot(x, prefixes[depth])->prefixed[depth], &w->prefixed[depth]);
+}
+
+/* Each account has an index, so it starts small. */
+static void grow(struct watch_index *x)
+{
+    struct watch_slot *old = x->slots;
+    size_t old_count = x->slot_count;
+    x->slot_count = old_count == 0 ? SLOTS_MIN : 2 * old_count;
+    x->slots = check_alloc(x->slot_count * sizeof *x->slots);
+    for (size_t i = 0; i < x->slot_count; i++) {
+        list_init(&x->slots[i].whole);
         for (size_t depth = 0; depth < ROUTER_WATCH_PREFIXES; depth++)
-            list_init(&lists->prefixed[depth][i]);
+            list_init(&x->slots[i].prefixed[depth]);
     }
-    return lists;
+    for (size_t i = 0; i < old_count; i++) {
+        LIST_DRAIN (struct router_watch, watch, &old[i].whole, node)
+            link_watch(x, watch);
+    }
+    free(old);
 }
 
 void watch_index_add(struct watch_index *x, struct router_watch *w)
 {
-    struct text prefixes[ROUTER_WATCH_PREFIXES];
-    size_t count = prefixes_of(w->subject, prefixes);
-    if (x->lists == NULL) x->lists = lists_new();
-    list_push_back(&x->lists->whole[slot(x, w->subject)], &w->node);
-    for (size_t depth = 0; depth < ROUTER_WATCH_PREFIXES; depth++)
-        w->prefixed[depth] = (struct list_node){0};
-    for (size_t depth = 0; depth < count; depth++)
-        list_push_back(&x->lists->prefixed[depth][slot(x, prefixes[depth])], &w->prefixed[depth]);
+    if (x->count >= x->slot_count * WATCHES_PER_SLOT && x->slot_count < SLOTS_MAX) grow(x);
+    link_watch(x, w);
     x->count++;
 }
 
@@ -71,7 +86,7 @@ void watch_index_remove(struct watch_index *x, struct router_watch *w)
 bool watch_index_has(const struct watch_index *x, struct text subject)
 {
     if (x->count == 0) return false;
-    LIST_FOREACH (struct router_watch, watch, &x->lists->whole[slot(x, subject)], node) {
+    LIST_FOREACH (struct router_watch, watch, &slot(x, subject)->whole, node) {
         if (text_equal(watch->subject, subject)) return true;
     }
     return false;
@@ -84,9 +99,10 @@ compare(struct watch_index *x, struct router_watch *w, struct text filter, struc
     if (!list_linked(&w->due) && subject_match(filter, w->subject)) list_push_back(due, &w->due);
 }
 
-static void compare_whole(struct watch_index *x, size_t list, struct text filter, struct list *due)
+static void
+compare_whole(struct watch_index *x, struct watch_slot *s, struct text filter, struct list *due)
 {
-    LIST_FOREACH (struct router_watch, watch, &x->lists->whole[list], node) {
+    LIST_FOREACH (struct router_watch, watch, &s->whole, node) {
         compare(x, watch, filter, due);
     }
 }
@@ -101,12 +117,12 @@ void watch_index_collect(struct watch_index *x, struct text filter, struct list 
     }
     size_t count = prefixes_of(filter, prefixes);
     if (count == 0) {
-        for (size_t i = 0; i < LISTS; i++)
-            compare_whole(x, i, filter, due);
+        for (size_t i = 0; i < x->slot_count; i++)
+            compare_whole(x, &x->slots[i], filter, due);
         return;
     }
     size_t depth = count - 1;
-    const struct list *watches = &x->lists->prefixed[depth][slot(x, prefixes[depth])];
+    const struct list *watches = &slot(x, prefixes[depth])->prefixed[depth];
     LIST_FOREACH (struct router_watch, watch, watches, prefixed[depth]) {
         compare(x, watch, filter, due);
     }

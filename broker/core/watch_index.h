@@ -7,10 +7,11 @@
 
 #include "broker/core/router.h"
 
-struct watch_lists;
+struct watch_slot;
 /* It starts zeroed, with a random seed. */
 struct watch_index {
-    struct watch_lists *lists; /* NULL until the first watch. */
+    struct watch_slot *slots; /* NULL until the first watch. */
+    size_t slot_count;        /* A power of two. */
     uint64_t seed;
     size_t count;
     uint64_t compared; /* Watches that watch_index_collect has examined. */

@@ -41,6 +41,7 @@ struct leaf {
     uint8_t *ws_buffer;           /* NULL until a remote needs it. */
     struct tls_conf *default_tls; /* Likewise: for remotes without TLS settings. */
     struct leaf_stats stats;
+    struct subject_sightings sightings;
 };
 
 /* The links of one account. It lasts from the account's first link until leaf_links_free. */

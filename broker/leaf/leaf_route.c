@@ -27,7 +27,7 @@ static const struct matches *match(struct leaf_account *la, struct text subject)
     uint64_t hash = map_hash(la->cache.seed, subject);
     struct matches *m = subject_cache_get(&la->cache, hash, subject);
     if (m != NULL) return m;
-    bool keep = subject_cache_wants(&la->cache, hash);
+    bool keep = subject_cache_wants(&la->leaf->sightings, hash);
     m = keep ? matches_new() : la->matches;
     matches_clear(m);
     subject_trie_match(&la->trie, subject, m);
