@@ -298,7 +298,7 @@ void matches_clear(struct matches *m)
 
 static void matches_plain(struct matches *m, const struct trie_bag *bag)
 {
-    ARRAY_ROOM(m->subs, m->sub_max, m->sub_count + bag->sub_count, 4);
+    ARRAY_ROOM(m->subs, m->sub_max, m->sub_count + bag->sub_count, 1);
     if (bag->sub_count != 0) {
         memcpy(m->subs + m->sub_count, bag->subs, bag->sub_count * sizeof *bag->subs);
         m->sub_count += bag->sub_count;
@@ -310,7 +310,7 @@ static void matches_plain(struct matches *m, const struct trie_bag *bag)
             if (known) m->peers[k].count += bag->peers[i].count;
         }
         if (known) continue;
-        ARRAY_ROOM(m->peers, m->peer_max, m->peer_count + 1, 4);
+        ARRAY_ROOM(m->peers, m->peer_max, m->peer_count + 1, 1);
         m->peers[m->peer_count++] = bag->peers[i];
     }
 }
@@ -356,7 +356,7 @@ static size_t matches_group(struct matches *m, struct trie_bag *const *found, si
     ARRAY_ROOM(m->names, m->name_max, m->name_bytes + queue.bytes, 4);
     memcpy(m->names + m->name_bytes, queue.at, queue.bytes);
     g.queue.bytes = queue.bytes; /* at is set when names stays where it is */
-    m->name_bytes += queue.bytes;
+    m->name_bytes += (uint32_t)queue.bytes;
     m->groups[m->group_count++] = g;
     return taken;
 }

@@ -60,8 +60,8 @@ struct matches {
     struct trie_peer *peers;    /* with plain subscriptions */
     struct trie_peer *group_peers;
     char *names;
-    size_t sub_count, member_count, group_count, peer_count, group_peer_count, name_bytes;
-    size_t sub_max, member_max, group_max, peer_max, group_peer_max, name_max;
+    uint32_t sub_count, member_count, group_count, peer_count, group_peer_count, name_bytes;
+    uint32_t sub_max, member_max, group_max, peer_max, group_peer_max, name_max;
     uint32_t refs;
     struct list_node in_use; /* the router's */
 };

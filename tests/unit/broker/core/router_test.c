@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "broker/account/subject.h"
-#include "broker/core/router.h"
+#include "broker/core/router_impl.h"
 #include "store/base/env.h"
 
 /* An environment with a clock that stands still and a deferred list that the test runs. */
@@ -209,6 +209,31 @@ static void the_trie_agrees_with_a_naive_matcher_while_subscriptions_change(void
     router_stats(f->router, &stats);
     assert_int_equal(stats.subs, 0);
     assert_true(stats.cache_hits > 100);
+}
+
+static uint64_t hits_of_three_rounds(struct fixture *f, size_t subjects)
+{
+    struct router_stats before, after;
+    router_stats(f->router, &before);
+    for (size_t i = 0; i < 3 * subjects; i++) {
+        char subject[32];
+        (void)snprintf(subject, sizeof subject, "a.b.%zu", i % subjects);
+        assert_int_equal(publish(f, subject), 1);
+    }
+    router_stats(f->router, &after);
+    return after.cache_hits - before.cache_hits;
+}
+
+static void the_cache_grows_with_the_subjects_in_use(void **state)
+{
+    struct fixture *f = *state;
+    struct test_sub *all = sub_new(f, "a.>", "");
+    assert_int_equal(hits_of_three_rounds(f, 10), 10);
+    assert_int_equal(f->account.router->cache.set_count, SUBJECT_CACHE_SETS_MIN);
+    (void)hits_of_three_rounds(f, 1500);
+    assert_in_range(hits_of_three_rounds(f, 1500), 3500, 4500);
+    sub_free(all);
+    assert_int_equal(publish(f, "a.b.7"), 0);
 }
 
 static void a_published_wildcard_is_a_literal(void **state)
@@ -583,6 +608,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(the_trie_agrees_with_a_naive_matcher_while_subscriptions_change),
+        TEST(the_cache_grows_with_the_subjects_in_use),
         TEST(a_published_wildcard_is_a_literal),
         TEST(a_group_gets_one_copy_whatever_subjects_its_members_have),
         TEST(a_group_tries_another_member_then_a_peer),
