@@ -12,11 +12,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "cmd/common/run_files.h"
+#include "cmd/common/store_lock.h"
 #include "cmd/common/systemd.h"
 #include "cmd/common/version.h"
 #include "cmd/conf/conf.h"
@@ -387,16 +387,13 @@ static int refuse_config(const struct program *p)
     return systemd_bad_config(p->conf->error);
 }
 
-/* A start may rewrite the key file before RocksDB takes its lock. A second process must not do that
- * under a running node. The descriptor stays open until the process exits or restarts. */
 static bool store_in_use(const struct program *p)
 {
     char dir[PATH_MAX];
     if (!p->options.broker.jetstream) return false;
     (void)snprintf(dir, sizeof dir, "%s/jetstream", p->options.store_dir);
     (void)p->env->ops->mkdir(p->env, dir); /* node_open reports a failure. */
-    int fd = openat(AT_FDCWD, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return false;
+    if (store_lock_take(dir)) return false;
     LOG_CODE(ERR, LOG_START,
              "The store in %s is in use by another process. Stop that process, or choose another "
              "store_dir",

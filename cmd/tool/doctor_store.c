@@ -13,6 +13,7 @@
 
 #include "broker/monitor/status/survey.h"
 #include "cmd/common/store_key.h"
+#include "cmd/common/store_lock.h"
 #include "raft/libraft/members.h"
 #include "raft/log/log.h"
 #include "store/base/err.h"
@@ -96,19 +97,6 @@ static const char *path_of(const struct exam *e, const char *name, char out[PATH
 {
     (void)snprintf(out, PATH_BYTES, "%s/%s", e->directory.dir, name);
     return out;
-}
-
-/* A running node holds RocksDB's lock. */
-bool doctor_store_in_use(const char *dir)
-{
-    char path[PATH_BYTES];
-    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    (void)snprintf(path, sizeof path, "%s/data/LOCK", dir);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-    (void)close(fd);
-    return locked;
 }
 
 static void note_failure(struct exam *e, const char *part, int rc)
@@ -250,7 +238,7 @@ static const char *examine(struct exam *e)
     int rc = e->env->ops->dir_list(e->env, path_of(e, "log", dir), quarantine_note_any, &any);
     if (rc == E_DENIED) return err_text(rc);
     if (!any) return "it holds no jetstream/log, so it is not a store of Gannet";
-    if (doctor_store_in_use(e->directory.dir))
+    if (store_lock_database_open(e->directory.dir))
         return "a running node uses it; give that node's URL instead";
     rc = store_key_unlock(&e->keyring, e->env, e->directory.dir, e->key_file);
     if (rc != 0) return err_text(rc);

@@ -3,8 +3,6 @@
 
 #include "store/base/writer.h"
 
-/* Returns whether a running node uses the folder `jetstream` at this path. */
-bool doctor_store_in_use(const char *dir);
 /* Appends the members "status", "findings" and "scope" as a JSON object to `answer`. Blocks.
  * Returns false after printing to stderr why the store cannot be examined. */
 bool doctor_store_examine(const char *store_dir, const char *key_file, struct writer *answer);

@@ -17,11 +17,8 @@
  * Blocks of messages that are damaged in a good state stay where they are: they are refused to who
  * asks for them, and all others are served. But the node ends when one of them is to be removed,
  * for its age or by a client, and again at each start: so on demand they are given up. */
-#include <errno.h>
-#include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -29,6 +26,7 @@
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
 #include "cmd/common/store_key.h"
+#include "cmd/common/store_lock.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/tool_wait.h"
 #include "cmd/tool/tools.h"
@@ -203,9 +201,7 @@ static bool others_heal(const struct salvage_job *j)
 
 static int salvage(struct salvage_job *j)
 {
-    if (j->store_rc == E_BUSY) {
-        printf("%s is in use: stop the server first\n", j->data_dir);
-    } else if (j->store_rc == 0 && j->log_rc == 0 && j->alone) {
+    if (j->store_rc == 0 && j->log_rc == 0 && j->alone) {
         return go_on_alone(j);
     } else if (j->store_rc == 0 && j->log_rc == 0 && j->forgo) {
         return forgo_damaged(j);
@@ -265,6 +261,24 @@ int tool_salvage_become_owner(const char *dir)
     return done ? 0 : E_DENIED;
 }
 
+static bool wait_until_free(const char *dir, const struct tool_wait *wait)
+{
+    while (store_lock_database_open(dir) || !store_lock_take(dir)) {
+        if (!tool_wait_again(wait)) return false;
+    }
+    return true;
+}
+
+/* After these errors the data may be whole, so nothing is set aside. */
+static bool cannot_judge(const char *dir, int rc)
+{
+    if (rc != E_IO && rc != E_FULL && rc != E_DENIED && rc != E_VERSION && rc != E_BUSY)
+        return false;
+    printf("%s cannot be examined: %s; nothing was changed%s\n", dir, err_text(rc),
+           rc == E_IO ? ". If the disk is failing, copy the store to another one first" : "");
+    return true;
+}
+
 int tool_salvage(int argc, char **argv)
 {
     static struct salvage_job j;
@@ -276,6 +290,10 @@ int tool_salvage(int argc, char **argv)
     quarantine_init(&j.quarantine, j.env, dir);
     snprintf(j.log_dir, sizeof j.log_dir, "%s/log", j.quarantine.dir);
     snprintf(j.data_dir, sizeof j.data_dir, "%s/data", j.quarantine.dir);
+    if (!wait_until_free(j.quarantine.dir, &wait)) {
+        printf("%s is in use: stop the server first\n", j.data_dir);
+        return EXIT_CORRUPT;
+    }
     /* The operator's key file may be readable only by root. */
     int key_rc = store_key_unlock(&j.keyring, j.env, j.quarantine.dir, j.key_file);
     if (key_rc != 0) return key_rc == E_KEY ? EXIT_KEY : EXIT_USAGE;
@@ -287,26 +305,22 @@ int tool_salvage(int argc, char **argv)
         return EXIT_USAGE;
     }
     struct store *store = NULL;
-    /* A node holds this lock while it runs. Even a failed open can disturb its files. */
-    int lock = openat(AT_FDCWD, j.quarantine.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    do {
-        bool in_use = lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-        j.store_rc = in_use ? E_BUSY : open_store(&j, MIB(16), &store);
-    } while (j.store_rc == E_BUSY && tool_wait_again(&wait));
+    j.store_rc = open_store(&j, MIB(16), &store);
+    if (cannot_judge(j.data_dir, j.store_rc)) return EXIT_DISK;
     if (j.store_rc == 0) store_close(store);
     struct boots boots;
     boots_load(j.env, j.quarantine.dir, &boots);
     j.holders = boots.members;
-    if (j.store_rc != E_BUSY) look_at_log(&j);
+    look_at_log(&j);
+    if (cannot_judge(j.log_dir, j.log_rc)) return EXIT_DISK;
     if (j.store_rc == E_KEY || j.log_rc == E_KEY) {
         printf("%s/keys does not belong to this store; nothing was changed\n", j.quarantine.dir);
         return EXIT_KEY;
     }
-    rc = j.store_rc == E_BUSY ? 0 : read_entries(&j);
+    rc = read_entries(&j);
     if (rc != 0) printf("%s: %s; nothing was changed\n", j.log_dir, err_text(rc));
     if (rc == 0) rc = salvage(&j);
     log_rescue_free(&j.rescued);
-    if (lock >= 0) (void)close(lock);
     env_uv_free(j.env);
     return rc == 0 ? 0 : EXIT_CORRUPT;
 }

@@ -6,8 +6,8 @@
 #include <xxhash.h>
 
 #include "cluster/recovery/adopt.h"
+#include "cmd/common/store_lock.h"
 #include "cmd/tool/backup/backup_view.h"
-#include "cmd/tool/doctor_store.h"
 #include "raft/log/log_rescue.h"
 #include "store/base/crash_note.h"
 #include "store/base/err.h"
@@ -168,7 +168,7 @@ int backup_stopped_take(struct backup_folder *f,
         file_size(f->env, arena_print(&f->arena, "%s/" KEYRING_NAME, s.dir), &bytes) != E_NOTFOUND;
     if (!s.has_keys && (f->key_file != NULL || store_key_in_environment()))
         return backup_fail(E_KEY, "a key was given, but %s is not encrypted", store_dir);
-    if (doctor_store_in_use(s.dir))
+    if (store_lock_database_open(s.dir))
         return backup_fail(E_BUSY, "a running node uses %s; give its URL instead", store_dir);
     crash_note_start(NULL); /* A crash names the entry, which is the value for --before. */
     int rc = take_store(&s, arena_print(&f->arena, "%s/data", s.dir), &flushed);
