@@ -296,6 +296,14 @@ static const char *serve_log(struct node_backup *b, const struct message *m)
     return rc == 0 ? "" : "-malformed request";
 }
 
+static const char *log_failure(struct text error)
+{
+    size_t bytes = error.bytes < NODE_BACKUP_ERROR_BYTES ? error.bytes : NODE_BACKUP_ERROR_BYTES;
+    LOG_CODE(WRN, LOG_BACKUP_TOOL_FAILED, "`gannet backup` has failed: %.*s", (int)bytes,
+             bytes == 0 ? "" : error.at);
+    return "+";
+}
+
 static const char *serve(struct node_backup *b, const struct message *m)
 {
     if (m->reply.bytes >= sizeof b->client) return "-the reply subject is too long";
@@ -305,6 +313,7 @@ static const char *serve(struct node_backup *b, const struct message *m)
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "READ"))) return serve_file(b, m, true);
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DIGEST"))) return serve_file(b, m, false);
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "LOG"))) return serve_log(b, m);
+    if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "FAILED"))) return log_failure(m->body);
     if (!text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DONE"))) return "-unknown request";
     broker_backup_completed(b->node->broker);
     return "+";

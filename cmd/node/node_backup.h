@@ -10,6 +10,7 @@
  *   READ     u64 id, u32 file, u64 offset, u32 bytes  those bytes of the file
  *   LOG      see node_follow.h
  *   DONE                                              nothing; monitoring records the time
+ *   FAILED   the tool's error                         nothing; the node logs it
  *
  * A node keeps one checkpoint and serves one request at a time. It deletes the checkpoint when the
  * client disconnects or stays idle. Thread: loop. */
@@ -19,6 +20,7 @@
 
 #define NODE_BACKUP_SUBJECT "$SYS.REQ.BACKUP."
 #define NODE_BACKUP_READ_BYTES MIB(2)
+#define NODE_BACKUP_ERROR_BYTES 500
 #define NODE_BACKUP_BUSY "another backup is running on this node"
 
 struct node;

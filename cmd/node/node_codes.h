@@ -10,4 +10,7 @@ LOGGER_CODE(APPLY_STALLED, "APPLY-STALLED",
 LOGGER_CODE(BACKUP_FAILED, "BACKUP-FAILED",
     "This node could not make or read the checkpoint for `gannet backup`. Earlier backups are not affected.",
     "Check the disk and the free space of the store directory, then run the backup again or against another node.");
+LOGGER_CODE(BACKUP_TOOL_FAILED, "BACKUP-TOOL-FAILED",
+    "`gannet backup`, with or without `--follow`, has told this node the error with which it exits.",
+    "Remove the cause on the machine that runs the backup, then run it again.");
 /* clang-format on */

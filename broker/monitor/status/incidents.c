@@ -32,6 +32,7 @@ static const struct incident_row {
     {"ISSUER-KEYS-UNAVAILABLE", CONDITION_RECENT_ERROR, "could not get the keys of a token issuer"},
     {"LEAF-DROPPED", CONDITION_REQUESTS_REFUSED, "dropped a message on a leaf link"},
     {"ACCOUNT-JWT-REFUSED", CONDITION_RECENT_ERROR, "could not use the JWT of an account"},
+    {"BACKUP-TOOL-FAILED", CONDITION_RECENT_ERROR, "has logged the error of a failed backup"},
 };
 _Static_assert(ARRAY_COUNT(incident_rows) <= INCIDENTS_MAX, "each row needs a place");
 

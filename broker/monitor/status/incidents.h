@@ -5,7 +5,7 @@
 #include "broker/monitor/status/findings.h"
 #include "store/base/env.h"
 
-#define INCIDENTS_MAX 16
+#define INCIDENTS_MAX 32
 
 /* Starts zeroed. */
 struct incidents {

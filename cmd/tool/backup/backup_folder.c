@@ -45,15 +45,21 @@ static const struct json_in_field list_fields[] = {
 };
 static const struct json_in_table list_table = JSON_IN_TABLE(backup_list, list_fields);
 
+static char last_error[2 * BACKUP_PATH_BYTES];
+
 int backup_fail(int rc, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    (void)fputs("gannet: ", stderr);
-    (void)vfprintf(stderr, format, args);
-    (void)fputc('\n', stderr);
+    (void)vsnprintf(last_error, sizeof last_error, format, args);
     va_end(args);
+    (void)fprintf(stderr, "gannet: %s\n", last_error);
     return rc;
+}
+
+const char *backup_last_error(void)
+{
+    return last_error;
 }
 
 int backup_exit_status(int rc)

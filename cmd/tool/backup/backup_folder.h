@@ -55,6 +55,8 @@ struct backup_names {
 
 /* Prints a line to standard error and returns rc. */
 int backup_fail(int rc, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Returns the text of the last backup_fail, or an empty one. */
+const char *backup_last_error(void);
 
 /* Returns the exit status for the result of a command. */
 int backup_exit_status(int rc);

@@ -27,6 +27,7 @@
 #define WAIT_MS 120000 /* A busy node may have much to flush first. */
 #define BUSY_TRIES 30  /* A node needs a moment to notice that a killed tool has left. */
 #define LEADER_MS 5000 /* Longer than an election takes. */
+#define REPORT_MS 1000
 #define BUSY_PAUSE_US 100000
 
 static const char usage[] =
@@ -49,6 +50,7 @@ struct job {
     const char *store; /* The store of a stopped node, in place of a server. */
     uint64_t keep, before;
     bool follow;
+    bool unreachable; /* No node has accepted the login. */
     const char *every;
     int64_t every_ns;
     struct backup_folder folder;
@@ -107,6 +109,7 @@ static int open_checkpoint(struct job *j)
 {
     struct text result = {0};
     int rc = choose_node(j);
+    j->unreachable = rc != 0;
     j->client.wait_ms = WAIT_MS;
     for (int tries = 1; rc == 0; tries++) {
         rc = ask(j, NODE_BACKUP_SUBJECT "OPEN", TEXT(""), &result);
@@ -261,6 +264,18 @@ static void report_done(struct job *j)
     tool_client_close(&j->client);
 }
 
+/* Doctor then reports a backup that fails where nobody reads its output. */
+static void report_failure(struct job *j, int rc)
+{
+    struct text result = {0};
+    const char *error = backup_last_error()[0] != '\0' ? backup_last_error() : err_text(rc);
+    struct text body = {error, strnlen(error, NODE_BACKUP_ERROR_BYTES)};
+    if (tool_client_login(&j->client, &j->login) != 0) return;
+    j->client.wait_ms = REPORT_MS;
+    (void)ask(j, NODE_BACKUP_SUBJECT "FAILED", body, &result);
+    tool_client_close(&j->client);
+}
+
 static int take_from_server(struct job *j)
 {
     int rc = open_checkpoint(j);
@@ -390,18 +405,25 @@ static bool read_words(struct job *j, int argc, char **argv)
     return !backs_up || j->login.url != NULL || command_line_refuse(&line, "give --server");
 }
 
+static int run_once(struct job *j)
+{
+    int rc = backup_folder_open(&j->folder, j->dir, j->key_file, j->action == ACTION_BACK_UP);
+    if (rc == 0 && j->action == ACTION_BACK_UP) rc = back_up(j);
+    if (rc == 0 && j->action == ACTION_VERIFY) rc = verify(j);
+    if (rc == 0 && j->action == ACTION_LIST) rc = list(j);
+    backup_view_close(&j->view);
+    manifest_free(&j->manifest);
+    backup_folder_close(&j->folder);
+    return rc;
+}
+
 int tool_backup(int argc, char **argv)
 {
     static struct job j = {.login.name = "gannet backup"};
     if (!read_words(&j, argc, argv)) return EXIT_USAGE;
     j.login.inbox_prefix = BACKUP_RIGHT_INBOX;
-    if (j.follow) return backup_exit_status(follow(&j, argc, argv));
-    int rc = backup_folder_open(&j.folder, j.dir, j.key_file, j.action == ACTION_BACK_UP);
-    if (rc == 0 && j.action == ACTION_BACK_UP) rc = back_up(&j);
-    if (rc == 0 && j.action == ACTION_VERIFY) rc = verify(&j);
-    if (rc == 0 && j.action == ACTION_LIST) rc = list(&j);
-    backup_view_close(&j.view);
-    manifest_free(&j.manifest);
-    backup_folder_close(&j.folder);
+    int rc = j.follow ? follow(&j, argc, argv) : run_once(&j);
+    if (rc != 0 && j.action == ACTION_BACK_UP && j.store == NULL && !j.unreachable)
+        report_failure(&j, rc);
     return backup_exit_status(rc);
 }

@@ -136,6 +136,19 @@ def test_a_following_backup_that_stops_is_reported(env):
     assert node.metric("nats_gannet_backup_lag_seconds") >= 120
 
 
+@pytest.mark.parametrize("words", [[], ["--follow"]])
+def test_the_error_of_a_backup_reaches_doctor_and_the_log(env, words):
+    node = new_node(env).start()
+    taken = pathlib.Path(env.folder, "a\nfile")
+    taken.touch()
+    assert "recent_error" not in node.conditions()
+    server = f"nats://admin:secret@127.0.0.1:{node.port}"
+    assert node.run("backup", *words, "--dir", str(taken / "backup"), "--server", server).returncode == 1
+    node.wait_for(lambda found: "recent_error" in found, "the condition")
+    assert "BACKUP-TOOL-FAILED" in doctor(env.binary, node.url).stdout
+    assert any("file/backup" in line and "BACKUP-TOOL-FAILED" in line for line in node.log().splitlines())
+
+
 def test_no_backup_is_asked_for_without_a_system_user(env, monkeypatch):
     accounts = monitoring.ACCOUNTS.replace("users: [{user: admin, password: secret}]", "")
     monkeypatch.setattr(monitoring, "ACCOUNTS", accounts)
