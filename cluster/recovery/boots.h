@@ -25,7 +25,7 @@ struct boots {
 };
 
 /* Gives all zeros if the file is missing or corrupt. Returns the error of a failed call. */
-int boots_load(struct env *env, const char *dir, struct boots *out);
+NODISCARD int boots_load(struct env *env, const char *dir, struct boots *out);
 NODISCARD int boots_store(struct env *env, const char *dir, const struct boots *b);
 /* One more start: facts and b agree on which it is and whose, and b is durable. A disk's first
  * start gets an incarnation. E_CORRUPT, with a line: facts are of another life of this disk. */

@@ -25,6 +25,7 @@
 
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
+#include "cluster/recovery/quarantine_space.h"
 #include "cmd/common/store_key.h"
 #include "cmd/common/store_lock.h"
 #include "cmd/tool/command_line.h"
@@ -50,7 +51,7 @@ struct salvage_job {
     struct log_rescue rescued; /* The intact entries that the state lacks. */
     node_id self;
     size_t members; /* of the cluster, as the log knows */
-    uint32_t holders; /* of copies, as was written beside the log */
+    struct boots boots; /* Its members are those who hold copies. */
     bool alone;     /* most of the cluster is lost: it was said so */
     bool forgo;     /* what can't be read may go */
 };
@@ -58,6 +59,12 @@ struct salvage_job {
 static uint64_t identity(void)
 {
     return XXH3_64bits("gannet", 6);
+}
+
+/* After these errors the data may be whole, so nothing may be set aside. */
+static bool is_failed_call(int rc)
+{
+    return rc == E_IO || rc == E_FULL || rc == E_DENIED || rc == E_VERSION || rc == E_BUSY;
 }
 
 static int open_store(struct salvage_job *j, uint64_t budget_bytes, struct store **store)
@@ -78,10 +85,12 @@ static void look_at_log(struct salvage_job *j)
     j->term = log_term_at(log, j->last);
     j->self = boots_node_id(log_facts(log)->incarnation);
     struct conf members;
-    if (members_in_log(log, j->last, &members) == 0) j->members = members.count;
+    int rc = members_in_log(log, j->last, &members);
+    if (rc == 0) j->members = members.count;
     bool fits =
         j->at.index == 0 ? j->first == 1 : j->at.index <= j->last && j->at.index + 1 >= j->first;
     if (j->store_rc == 0 && !fits) j->log_rc = E_CORRUPT;
+    if (is_failed_call(rc)) j->log_rc = rc;
     log_close(log);
 }
 
@@ -95,18 +104,19 @@ static int read_entries(struct salvage_job *j)
     bool replayed = j->store_rc == 0 || j->first == 1;
     if (j->log_rc == 0 && replayed && j->at.index + j->rescued.count < j->last)
         j->log_rc = E_CORRUPT;
-    return rc;
+    return rc == 0 && is_failed_call(j->rescued.unread) ? j->rescued.unread : rc;
 }
 
-static int new_log(struct salvage_job *j)
+/* Writes the new log into an empty folder. */
+static int write_log(struct salvage_job *j, const char *dir)
 {
-    int rc = j->store_rc == 0 ? 0 : quarantine_set_aside(&j->quarantine, "data");
-    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "log");
-    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
-    if (rc == 0) rc = j->env->ops->mkdir(j->env, j->log_dir);
+    bool any = false;
+    int rc = j->env->ops->mkdir(j->env, dir);
+    if (rc == 0) rc = j->env->ops->dir_list(j->env, dir, quarantine_note_any, &any);
+    if (rc != 0 || any) return rc != 0 ? rc : E_IO;
     uint64_t incarnation = boots_new_incarnation(j->env);
     struct salvage_options o = {.env = j->env,
-                                .dir = j->log_dir,
+                                .dir = dir,
                                 .identity = identity(),
                                 .incarnation = incarnation,
                                 .self = boots_node_id(incarnation),
@@ -114,7 +124,21 @@ static int new_log(struct salvage_job *j)
                                 .index = j->at.index,
                                 .term = j->at.term,
                                 .rescued = &j->rescued};
-    if (rc == 0) rc = salvage_log(&o);
+    return salvage_log(&o);
+}
+
+/* The old log stays in place until the new one is durable, so a run that fails can be repeated. */
+static int new_log(struct salvage_job *j)
+{
+    char dir[QUARANTINE_PATH_BYTES];
+    quarantine_path(j->quarantine.dir, QUARANTINE_REFILL, dir);
+    quarantine_space_delete(&j->quarantine, QUARANTINE_REFILL);
+    int rc = write_log(j, dir);
+    if (rc == 0 && j->store_rc != 0) rc = quarantine_set_aside(&j->quarantine, "data");
+    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
+    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "log");
+    if (rc == 0) rc = j->env->ops->rename(j->env, dir, j->log_dir);
+    if (rc == 0) rc = j->env->ops->dir_sync(j->env, j->quarantine.dir);
     unsigned long long kept = j->at.index + j->rescued.count;
     if (rc != 0) {
         printf("%s: the log can't be made anew: %s\n", j->quarantine.dir, err_text(rc));
@@ -132,11 +156,9 @@ static int go_on_alone(struct salvage_job *j)
 {
     struct salvage_options o = {
         .env = j->env, .dir = j->log_dir, .identity = identity(), .self = j->self};
-    struct boots boots;
     int rc = salvage_majority(&o, &j->last);
-    boots_load(j->env, j->quarantine.dir, &boots);
-    boots.members = 1; /* nobody else has a copy */
-    if (rc == 0) rc = boots_store(j->env, j->quarantine.dir, &boots);
+    j->boots.members = 1; /* nobody else has a copy */
+    if (rc == 0) rc = boots_store(j->env, j->quarantine.dir, &j->boots);
     if (rc != 0) {
         printf("%s: %s\n", j->log_dir,
                rc == E_NOTFOUND ? "this node was no member: choose another one" : err_text(rc));
@@ -193,7 +215,7 @@ static int forgo_damaged(struct salvage_job *j)
 
 static bool others_heal(const struct salvage_job *j)
 {
-    if (j->holders <= 1 || j->alone) return false;
+    if (j->boots.members <= 1 || j->alone) return false;
     printf("the log is damaged, and other nodes have copies: start the server, and it heals from them. "
            "Nothing was changed. If they are lost for good: --yes-i-lost-a-majority\n");
     return true;
@@ -269,11 +291,9 @@ static bool wait_until_free(const char *dir, const struct tool_wait *wait)
     return true;
 }
 
-/* After these errors the data may be whole, so nothing is set aside. */
 static bool cannot_judge(const char *dir, int rc)
 {
-    if (rc != E_IO && rc != E_FULL && rc != E_DENIED && rc != E_VERSION && rc != E_BUSY)
-        return false;
+    if (!is_failed_call(rc)) return false;
     printf("%s cannot be examined: %s; nothing was changed%s\n", dir, err_text(rc),
            rc == E_IO ? ". If the disk is failing, copy the store to another one first" : "");
     return true;
@@ -308,9 +328,8 @@ int tool_salvage(int argc, char **argv)
     j.store_rc = open_store(&j, MIB(16), &store);
     if (cannot_judge(j.data_dir, j.store_rc)) return EXIT_DISK;
     if (j.store_rc == 0) store_close(store);
-    struct boots boots;
-    boots_load(j.env, j.quarantine.dir, &boots);
-    j.holders = boots.members;
+    if (cannot_judge(j.quarantine.dir, boots_load(j.env, j.quarantine.dir, &j.boots)))
+        return EXIT_DISK;
     look_at_log(&j);
     if (cannot_judge(j.log_dir, j.log_rc)) return EXIT_DISK;
     if (j.store_rc == E_KEY || j.log_rc == E_KEY) {
@@ -318,9 +337,10 @@ int tool_salvage(int argc, char **argv)
         return EXIT_KEY;
     }
     rc = read_entries(&j);
-    if (rc != 0) printf("%s: %s; nothing was changed\n", j.log_dir, err_text(rc));
+    if (rc != 0 && !cannot_judge(j.log_dir, rc))
+        printf("%s: %s; nothing was changed\n", j.log_dir, err_text(rc));
     if (rc == 0) rc = salvage(&j);
     log_rescue_free(&j.rescued);
     env_uv_free(j.env);
-    return rc == 0 ? 0 : EXIT_CORRUPT;
+    return rc == 0 ? 0 : is_failed_call(rc) ? EXIT_DISK : EXIT_CORRUPT;
 }

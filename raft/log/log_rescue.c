@@ -31,24 +31,25 @@ struct rescue_scan {
     int rc;
 };
 
+/* Returns true for an error. A failed call outranks corruption, since another try may succeed. */
+static bool note_unread(struct log_rescue *r, int rc)
+{
+    if (rc != 0 && (r->unread == 0 || rc != E_CORRUPT)) r->unread = rc;
+    return rc != 0;
+}
+
 static void find_batches(void *ctx, const char *name)
 {
     struct rescue_scan *s = ctx;
     struct segment *segment = NULL;
     struct batch_place b = {0};
     if (!segment_parse_name(name, &b.file)) return;
-    if (segment_open(s->o->env, s->o->dir, b.file, true, &segment) != 0) {
-        s->found->unread = true;
-        return;
-    }
+    if (note_unread(s->found, segment_open(s->o->env, s->o->dir, b.file, true, &segment))) return;
     uint8_t *page = log_page_alloc(1);
     for (; b.page < segment->pages; b.page++) {
         struct log_page_owner claimed;
         unsigned format = 0;
-        if (segment_read(segment, b.page, page, 1) != 0) {
-            s->found->unread = true;
-            continue;
-        }
+        if (note_unread(s->found, segment_read(segment, b.page, page, 1))) continue;
         if (b.page == 0 && log_page_claim(page, 0, &format, &claimed) && format > LOG_PAGE_FORMAT)
             s->rc = E_VERSION;
         if (!log_page_good(&s->owner, page, b.page, &b.head, &b.stamp)) continue;
@@ -119,7 +120,7 @@ static size_t read_batch(const struct rescue_scan *s,
     for (uint32_t i = 0; i < b->head.pages; i++, bytes += LOG_PAGE_CONTENT) {
         struct log_page_head head;
         uint64_t stamp = 0;
-        if (segment_read(segment, b->page + i, page, 1) != 0 ||
+        if (note_unread(s->found, segment_read(segment, b->page + i, page, 1)) ||
             !log_page_good(&s->owner, page, b->page + i, &head, &stamp) || stamp != b->stamp)
             break;
         log_page_read(page, *content + bytes, LOG_PAGE_CONTENT);
@@ -162,7 +163,7 @@ int log_rescue_read(const struct log_options *o, struct log_rescue *r)
     struct log_deferred deferred = {0};
     bool in_newest = false; /* The batch before this one lies in the newest segment. */
     int rc = o->env->ops->dir_list(o->env, o->dir, find_batches, &s);
-    if (log_deferred_load(o->env, o->dir, &deferred) != 0) r->unread = true;
+    (void)note_unread(r, log_deferred_load(o->env, o->dir, &deferred));
     if (s.count != 0) qsort(s.batches, s.count, sizeof *s.batches, by_stamp);
     for (size_t i = 0; rc == 0 && s.rc == 0 && i < s.count; i++) {
         const struct batch_place *b = &s.batches[i];

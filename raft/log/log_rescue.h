@@ -19,7 +19,7 @@ struct log_rescue {
     struct log_rescued_entry *entries;
     size_t count, room;
     log_index seen; /* The highest index that was read, also behind a gap. */
-    bool unread;    /* A file or a page could not be read, and may hold higher ones. */
+    int unread;     /* Why a file or a page, which may hold higher ones, could not be read; or 0. */
 };
 
 /* Collects the unbroken run of entries that follows r->after. Only env, dir, identity and group of

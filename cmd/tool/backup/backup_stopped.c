@@ -104,7 +104,7 @@ static int replay(struct stopped *s)
     int rc = log_rescue_read(&o, &log);
     if (rc != 0) (void)backup_fail(rc, "cannot read %s: %s", o.dir, err_text(rc));
     log_index last = s->before != 0 && s->before <= log.seen ? s->before - 1 : log.seen;
-    bool may_go_on = log.unread && (s->before == 0 || s->before > log.after + log.count + 1);
+    bool may_go_on = log.unread != 0 && (s->before == 0 || s->before > log.after + log.count + 1);
     if (rc == 0 && (last > log.after + log.count || may_go_on)) {
         rc = backup_fail(E_CORRUPT, "%s is damaged. To save what it has, give --before %" PRIu64,
                          o.dir, log.after + log.count + 1);

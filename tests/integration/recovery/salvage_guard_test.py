@@ -3,21 +3,26 @@
 import errno
 import fcntl
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
+import damage
 import injection
+from servers import eventually
 
 
 @pytest.fixture
 def node(env):
-    """A stopped node with five messages."""
+    """A stopped node with five messages in its state, and five more only in its log."""
     env.only_gannet()
     node = env.server()
     node.api("STREAM.CREATE.S", {"name": "S", "subjects": ["s"]})
     node.publish(5)
     node.stop()
+    node.start().publish(5)
+    node.kill()
     return node
 
 
@@ -40,17 +45,51 @@ def test_a_store_in_use_is_not_touched(node, holder):
     assert files(node) == before
 
 
+def salvages_with_a_fault(node, call, number, count=1):
+    """Runs salvage on the same store again and again. Each time the fault begins one call later."""
+    faults, copy = injection.DiskFaults(node), f"{node.folder}/copy"
+    shutil.copytree(node.store, copy)
+    for skip in range(70):  # The later reads are those of the empty rest of the log's file.
+        shutil.rmtree(node.store)
+        shutil.copytree(copy, node.store)
+        faults.fail(call, number, count=count, skip=skip)
+        done = node.salvage()
+        faults.heal()
+        if faults.failed_calls() == 0:
+            return
+        yield done
+
+
+def spoil_log(node):
+    Path(damage.store_dir(node), "log", "meta").write_bytes(b"U" * 8192)
+
+
 @pytest.mark.parametrize(("call", "number"), [("open", errno.EMFILE), ("read", errno.EIO)])
 def test_a_call_that_fails_once_is_not_taken_for_damage(node, call, number):
-    faults = injection.DiskFaults(node)
     statuses = set()
-    for skip in range(100):
-        faults.fail(call, number, count=1, skip=skip)
-        done = node.salvage()
+    for done in salvages_with_a_fault(node, call, number):
         assert not node.quarantined(), done.stdout
         statuses.add(done.returncode)
-        if faults.failed_calls() == 0:
-            break
-    assert {0, 74} <= statuses
-    faults.heal()
-    assert node.start().messages() == 5
+    assert 74 in statuses
+    assert node.start().messages() == 10
+
+
+def test_a_salvage_that_cannot_write_can_be_repeated(node):
+    spoil_log(node)
+    reports = set()
+    for done in salvages_with_a_fault(node, "write", errno.EIO, count=injection.ALWAYS):
+        assert done.returncode != 0
+        reports.add(node.salvage().stdout)
+    assert len(reports) == 1 and "the log was damaged" in reports.pop()
+    assert node.start().messages() == 10
+
+
+def test_a_failed_read_does_not_hide_that_other_nodes_have_copies(env):
+    env.only_gannet()
+    nodes = env.cluster(3).wait_jetstream()
+    node = nodes[0]
+    eventually(lambda: Path(damage.store_dir(node), "boots").read_bytes()[4] == 3, 60, "three holders")
+    nodes.kill()
+    spoil_log(node)
+    said = [done.stdout for done in salvages_with_a_fault(node, "read", errno.EIO)]
+    assert said and not [text for text in said if "set aside" in text]
