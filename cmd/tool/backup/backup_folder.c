@@ -49,11 +49,13 @@ static char last_error[2 * BACKUP_PATH_BYTES];
 
 int backup_fail(int rc, const char *format, ...)
 {
+    char text[sizeof last_error];
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(last_error, sizeof last_error, format, args);
+    (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    (void)fprintf(stderr, "gannet: %s\n", last_error);
+    (void)fprintf(stderr, "gannet: %s\n", text);
+    if (rc != 0) memcpy(last_error, text, sizeof text);
     return rc;
 }
 

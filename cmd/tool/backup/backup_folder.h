@@ -55,7 +55,7 @@ struct backup_names {
 
 /* Prints a line to standard error and returns rc. */
 int backup_fail(int rc, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Returns the text of the last backup_fail, or an empty one. */
+/* Returns the text of the last backup_fail with an error, or an empty one. */
 const char *backup_last_error(void);
 
 /* Returns the exit status for the result of a command. */

@@ -124,7 +124,8 @@ static int watch_backups(struct follower *f)
     if (f->child != 0 && waitpid(f->child, &status, WNOHANG) == f->child) {
         bool made = WIFEXITED(status) && WEXITSTATUS(status) == 0;
         f->child = 0;
-        if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_KEY) return E_KEY;
+        if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_KEY)
+            return backup_fail(E_KEY, "the key does not fit the backups, so following ends");
         /* A backup that fails for one stream is kept, so an hour is soon enough for the next. */
         int64_t retry_ms = series_has_backup(f) ? 3600 * INT64_C(1000) : BACKUP_RETRY_MS;
         int64_t every_ms = (int64_t)f->o->every_s * 1000;
@@ -299,7 +300,8 @@ static int resume(struct follower *f)
     struct backup_list newest;
     size_t i = a->count;
     while (i != 0 && f->last.kind == 0) {
-        log_archive_last(a, --i, &f->last);
+        int rc = log_archive_last(a, --i, &f->last);
+        if (rc != 0) return rc;
     }
     if (f->last.kind == 0) return 0;
     f->name = a->files[i];

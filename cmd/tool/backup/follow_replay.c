@@ -23,7 +23,7 @@ static int64_t series_end_ns(const struct log_archive *a, size_t i)
 {
     struct archived last = {0};
     for (size_t k = log_archive_series_end(a, i); k > i && last.kind == 0; k--) {
-        log_archive_last(a, k - 1, &last);
+        if (log_archive_last(a, k - 1, &last) != 0) last = (struct archived){0};
     }
     return last.time_ns;
 }
@@ -176,13 +176,16 @@ static int replay_series(struct replay *r)
         log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, r->path);
         if (file_size(a->folder->env, r->path, &bytes) == 0) r->progress.total += bytes;
     }
-    for (size_t i = first; i < end && !r->reached; i++) {
+    for (size_t i = first; i < end && !r->reached && rc != E_IO; i++) {
         if (a->files[i].after > r->index) rc = E_CORRUPT;
         if (a->files[i].after > r->index || rc == E_KEY || rc == E_FOREIGN) break;
         rc = replay_file(r, &a->files[i]);
     }
     if (rc == E_KEY) return backup_fail(rc, "%s needs another key", r->path);
     if (r->covered || rc == E_NOTFOUND) return 0;
+    if (rc == E_IO)
+        return backup_fail(rc, "cannot read %s: %s. The archive was read up to %s", r->path,
+                           err_text(rc), follow_replay_time(&a->folder->arena, r->complete_ns));
     if (rc == E_FOREIGN)
         return backup_fail(rc, "%s does not continue backup %s", r->path, r->list->name);
     /* The last record of the newest file may be being written. */

@@ -1,6 +1,7 @@
 /* log_archive.c - see log_archive.h. */
 #include "cmd/tool/backup/log_archive.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -23,11 +24,16 @@ static bool parse_name(const char *name, struct archive_file *out)
     return strcmp(again, name) == 0;
 }
 
+static bool is_missing(const char *path)
+{
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
 int log_archive_open(struct log_archive *a, struct backup_folder *f)
 {
     struct backup_names names = {0};
     *a = (struct log_archive){.folder = f, .dir = arena_print(&f->arena, "%s/log", f->dir)};
-    if (access(a->dir, F_OK) != 0) return 0;
+    if (is_missing(a->dir)) return 0;
     int rc = backup_folder_list(f, a->dir, LOG_ARCHIVE_ENTRIES, &names);
     a->files = arena_alloc(&f->arena, (names.count + 1) * sizeof *a->files);
     for (size_t i = 0; i < names.count; i++) {
@@ -81,20 +87,21 @@ size_t log_archive_continuing(const struct log_archive *a, const struct backup_l
     return list->time_ns == 0 ? a->count : found;
 }
 
-void log_archive_last(const struct log_archive *a, size_t i, struct archived *last)
+int log_archive_last(const struct log_archive *a, size_t i, struct archived *last)
 {
     char path[BACKUP_PATH_BYTES];
     struct record_file file;
     struct archived record;
     *last = (struct archived){0};
     log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, path);
-    for (int rc = log_record_file_open(&file, path);
-         rc == 0 && log_record_file_next(&file, &record) == 0;) {
+    int rc = log_record_file_open(&file, path);
+    while (rc == 0 && (rc = log_record_file_next(&file, &record)) == 0) {
         int64_t time_ns = record.time_ns > last->time_ns ? record.time_ns : last->time_ns;
         *last = (struct archived){
             .kind = record.kind, .index = record.index, .term = record.term, .time_ns = time_ns};
     }
     log_record_file_close(&file);
+    return rc == E_IO ? backup_fail(rc, "cannot read %s: %s", path, err_text(rc)) : 0;
 }
 
 /* Pruning deletes the events first, and a crash of the writer can leave only an empty file. */
@@ -102,14 +109,13 @@ int log_archive_check_files(const struct log_archive *a)
 {
     struct arena *arena = &a->folder->arena;
     struct backup_names names = {0};
-    if (access(a->dir, F_OK) != 0) return 0;
+    if (is_missing(a->dir)) return 0;
     int rc = backup_folder_list(a->folder, a->dir, LOG_ARCHIVE_EVENTS, &names);
     for (size_t i = 0; i < names.count; i++) {
         const char *entries = arena_print(arena, "%s/%s" LOG_ARCHIVE_ENTRIES, a->dir, names.at[i]);
         const char *events = arena_print(arena, "%s/%s" LOG_ARCHIVE_EVENTS, a->dir, names.at[i]);
         uint64_t bytes = 0;
-        if (file_size(a->folder->env, events, &bytes) == 0 && bytes != 0 &&
-            access(entries, F_OK) != 0)
+        if (file_size(a->folder->env, events, &bytes) == 0 && bytes != 0 && is_missing(entries))
             rc = backup_fail(E_CORRUPT, "%s is missing", entries);
     }
     return rc;

@@ -46,8 +46,8 @@ size_t log_archive_series_end(const struct log_archive *a, size_t i);
 /* Returns the position of the file with the first entry after the backup, or a->count. */
 size_t log_archive_continuing(const struct log_archive *a, const struct backup_list *list);
 /* Reads a file up to its end or to damage. *last gets the last entry's index and term, and the
- * latest time; its kind is 0 if no record is intact. Prints nothing. */
-void log_archive_last(const struct log_archive *a, size_t i, struct archived *last);
+ * latest time; its kind is 0 if no record is intact. Errors: E_IO. */
+NODISCARD int log_archive_last(const struct log_archive *a, size_t i, struct archived *last);
 /* Names each file of entries that is missing beside its events. Errors: E_CORRUPT. */
 int log_archive_check_files(const struct log_archive *a);
 /* Deletes the files that continue no backup. */

@@ -42,11 +42,16 @@ int log_record_file_open(struct record_file *f, const char *path)
     return 0;
 }
 
+static int short_read(const struct record_file *f)
+{
+    return feof(f->file) ? E_CORRUPT : E_IO;
+}
+
 int log_record_file_next(struct record_file *f, struct archived *out)
 {
     uint8_t head[HEAD_BYTES];
     if (f->left < HEAD_BYTES + CHECK_BYTES) return f->left == 0 ? E_NOTFOUND : E_AGAIN;
-    if (fread(head, sizeof head, 1, f->file) != 1) return E_CORRUPT;
+    if (fread(head, sizeof head, 1, f->file) != 1) return short_read(f);
     struct reader r = reader_of(head, sizeof head);
     wire_get(&r, head_fields, out);
     size_t bytes = reader_u32(&r);
@@ -56,7 +61,7 @@ int log_record_file_next(struct record_file *f, struct archived *out)
     f->bytes = slice_alloc(HEAD_BYTES + bytes + CHECK_BYTES);
     f->left -= f->bytes.bytes;
     memcpy(f->bytes.at, head, sizeof head);
-    if (fread(f->bytes.at + HEAD_BYTES, bytes + CHECK_BYTES, 1, f->file) != 1) return E_CORRUPT;
+    if (fread(f->bytes.at + HEAD_BYTES, bytes + CHECK_BYTES, 1, f->file) != 1) return short_read(f);
     r = reader_of(f->bytes.at + HEAD_BYTES, bytes + CHECK_BYTES);
     out->payload = reader_text(&r, bytes);
     return reader_u64(&r) == XXH3_64bits(f->bytes.at, HEAD_BYTES + bytes) ? 0 : E_CORRUPT;

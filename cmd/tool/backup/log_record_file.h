@@ -49,7 +49,7 @@ struct record_file {
 
 /* The file must be closed even if this fails. Errors: E_IO. */
 NODISCARD int log_record_file_open(struct record_file *f, const char *path);
-/* Errors: E_NOTFOUND at the end; E_AGAIN, the file ends within a record; E_CORRUPT. */
+/* Errors: E_NOTFOUND at the end; E_AGAIN, the file ends within a record; E_CORRUPT; E_IO. */
 NODISCARD int log_record_file_next(struct record_file *f, struct archived *out);
 /* Decrypts the record that was read last. Errors: E_KEY, E_CORRUPT. */
 NODISCARD int

@@ -423,7 +423,8 @@ int tool_backup(int argc, char **argv)
     if (!read_words(&j, argc, argv)) return EXIT_USAGE;
     j.login.inbox_prefix = BACKUP_RIGHT_INBOX;
     int rc = j.follow ? follow(&j, argc, argv) : run_once(&j);
-    if (rc != 0 && j.action == ACTION_BACK_UP && j.store == NULL && !j.unreachable)
+    bool failed = rc != 0 && rc != E_BUSY; /* E_BUSY: another backup is writing to the folder. */
+    if (failed && j.action == ACTION_BACK_UP && j.store == NULL && !j.unreachable)
         report_failure(&j, rc);
     return backup_exit_status(rc);
 }

@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import errno
 import os
 import random
 import re
@@ -288,6 +289,31 @@ def test_a_damaged_archive_is_named_and_restores_up_to_the_damage(env, follower,
     path.unlink()
     assert f"{path.name} is missing" in tool(env, "backup", "verify", "--dir", str(follower.folder), status=75)
     assert f"{path.name} is missing" in follower.restore(node, "--until", end, *words, status=1)
+
+
+def test_a_file_that_cannot_be_opened_is_not_taken_for_empty_or_damaged(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    client.api("STREAM.CREATE.S", {"name": "S"})
+    for _ in range(2):
+        follower.start([node])
+        follower.moment()
+        client.js_pub("S", b"x")
+        follower.moment()
+        follower.stop()
+    newest = max(follower.folder.glob("log/*.entries"))
+    before = newest.read_bytes()
+    faulty = env.server(name="tool", start=False)
+    faults = injection.DiskFaults(faulty)
+    faulty.variables["FAULT_STORE"] = newest
+    where = ("--dir", str(follower.folder), "--server", url(node))
+    restore = ("restore", "--until", "latest", "--stream", "S", "--as", "OLD")
+    for words, count in ((("backup", "--follow"), 1), (restore, injection.ALWAYS)):
+        faults.fail("open", errno.EIO, count=count)
+        done = faulty.run(*words, *where)
+        assert (done.returncode, f"cannot read {newest}" in done.stderr) == (1, True), done.stderr
+    assert newest.read_bytes() == before
+    assert client.api("STREAM.NAMES")["streams"] == ["S"]
 
 
 def test_the_archive_is_encrypted_and_pruned_and_begins_anew_for_a_new_cluster(env, follower):
