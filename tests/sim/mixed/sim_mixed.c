@@ -251,9 +251,12 @@ void sim_mixed_run(struct sim *s, unsigned nodes)
     struct mixed *m = check_alloc(sizeof *m);
     struct js_world *w = &m->world;
     if (nodes == 0) nodes = sim_chance(s, 500) ? 1 : 3;
+    bool follows = s->seed % 4 >= 2;
+    /* The log's limit wins over the archive, so it must hold what comes between two requests. */
+    uint64_t log_bytes_min = follows ? MIB(2) : KIB(256);
     *w = (struct js_world){.sim = s,
                            .nodes = nodes > JS_NODES ? JS_NODES : nodes,
-                           .log_bytes_max = sim_log_uniform(s, KIB(256), MIB(4)),
+                           .log_bytes_max = sim_log_uniform(s, log_bytes_min, MIB(4)),
                            .calm = true,
                            .configure = configure};
     m->holds_level = s->seed % 4 == 2;
@@ -267,7 +270,7 @@ void sim_mixed_run(struct sim *s, unsigned nodes)
     run_phase(m);
     crash_some(m);
     run_phase(m);
-    (s->seed % 4 >= 2 ? follow_and_restore : back_up_and_restore)(m);
+    (follows ? follow_and_restore : back_up_and_restore)(m);
     run_phase(m);
     sim_trace(s, "%u operations in %u rounds, %u of them between orders", m->counts.ops,
               m->counts.rounds, m->counts.between_orders);
