@@ -51,6 +51,12 @@ log_index archive_pin_index(const struct group *g)
     return wanted && pin->index + 1 >= log_first(g->log) ? pin->index : 0;
 }
 
+bool archive_pin_is_live(const struct group *g)
+{
+    struct mono heard = g->snapshot.archive.heard;
+    return heard.ns != 0 && env_mono(g->env).ns - heard.ns < READ_NS;
+}
+
 bool archive_pin_is_read(const struct group *g)
 {
     struct mono told = g->snapshot.archive.told;

@@ -29,5 +29,7 @@ struct log *archive_pin_log(const struct group *g);
 void archive_pin_receive(struct group *g, struct peer *p, const struct rpc *m);
 /* Returns the entry that the log must keep, with all later ones; 0: none. */
 log_index archive_pin_index(const struct group *g);
+/* Returns true if the tool is reading from any node. */
+bool archive_pin_is_live(const struct group *g);
 /* Returns true if the tool is reading from this node. */
 bool archive_pin_is_read(const struct group *g);

@@ -150,7 +150,9 @@ static log_index pinned(const struct group *g, log_index keep)
     if (entries_of(g) > LIMIT_LOG_ENTRIES) return keep;
     log_index pin = catchup_pin(g); /* that entry itself stays: a leader probes with it as prev */
     if (pin != 0 && pin - 1 < keep) keep = pin - 1;
-    pin = log_total_bytes(g->log) > g->o.log_bytes_max || discard_due(g) ? 0 : archive_pin_index(g);
+    /* An erase waits for a backup that is following the log, but not for one that is away. */
+    bool archive_yields = discard_due(g) && !archive_pin_is_live(g);
+    pin = log_total_bytes(g->log) > g->o.log_bytes_max || archive_yields ? 0 : archive_pin_index(g);
     if (pin != 0 && pin < keep) keep = pin;
     LIST_FOREACH (const struct peer, p, &g->peers, node) {
         log_index has = core_peek_leads(g->raft) && p->acked != 0 ? p->acked : p->applied;
