@@ -169,6 +169,28 @@ static void mark_unknown(const struct history *h, struct model *m)
     }
 }
 
+/* An interest stream keeps the messages that a restored last_per_subject consumer gains. That shows
+ * if a copy still needed them at the time of the backup, and takes them after the restore. */
+static void keep_for_restored_lists(const struct history *h, struct model *m)
+{
+    for (unsigned i = 0; h->restored && i < m->count * MODEL_CONSUMERS; i++) {
+        unsigned stream = i / MODEL_CONSUMERS, number = i % MODEL_CONSUMERS;
+        const struct history_audit *audit = &h->audits[stream];
+        struct model_stream *s = &m->streams[stream];
+        struct model_consumer *c = &s->consumers[number];
+        if (s->config->retention != MODEL_INTEREST || !c->exists ||
+            c->deliver != MODEL_LAST_PER_SUBJECT ||
+            audit->consumers[number].undelivered <= sim_model_undelivered(s, number))
+            continue;
+        c->unknown = true;
+        for (uint32_t seq = 1; seq <= s->last; seq++) {
+            struct model_message *msg = &s->messages[seq];
+            if (msg->stored && audit->stored[seq] && sim_model_matches(c->filter, msg->key))
+                msg->undelivered |= (uint8_t)(1U << number);
+        }
+    }
+}
+
 /* Completes the rollups before position `end` of the order that the operation there must see whole:
  * the answer to the rollup, or to a repetition of it, came before the operation was sent. */
 static void
@@ -205,6 +227,7 @@ run_order(const struct history *h, const struct order *o, bool late_rollups, str
                                      : sim_model_apply(&run->at_end, op, outcome);
         if (!possible) return false;
     }
+    keep_for_restored_lists(h, &run->at_audit);
     sim_model_settle(&run->at_audit);
     mark_unknown(h, &run->at_audit);
     for (unsigned i = 0; i < h->before.count; i++) {
@@ -353,6 +376,10 @@ static bool allows_op(const struct range *range,
     bool overlapped = range->between_orders;
     if (op->answer.purged > r->purged || (op->answer.purged < r->purged && !overlapped))
         return reject("a purge counted %u messages, not %u", op->answer.purged, r->purged);
+    /* The archive dates a write before its commit, so a get after the restored instant may still
+     * miss it. The round's first audit has judged that get. */
+    bool instant = h->restored && h->audit_from_ns == h->audit_to_ns;
+    if (instant && op->type != OP_FETCH && !precedes(h, index, h->count)) return true;
     return !sim_model_is_read(op) || allows_read(r, op, &end->streams[op->stream], overlapped);
 }
 
