@@ -49,11 +49,13 @@ static void decode(struct state *s, unsigned count)
     }
 }
 
+/* A command takes one place in the window for each call of needs_ready, and at least one. */
 static void check(struct needs *n, const struct command *c)
 {
-    n->state->ready.commands_left--;
+    unsigned left = n->state->ready.commands_left;
     n->state->ready.warm_commands++;
     apply_needs(n, c);
+    if (n->state->ready.commands_left == left) n->state->ready.commands_left--;
 }
 
 /* Starts the reads for the commands of later batches. */

@@ -465,7 +465,6 @@ void apply_copy_remote_needs(struct needs *n, const struct command_copy_remote *
         p.msg_id = header_find(m.header, "Nats-Msg-Id");
         if (p.msg_id.bytes != 0) p.flags = PUBLISH_MSG_ID;
         apply_publish_needs(n, &p);
-        needs_count_member(n);
     }
 }
 

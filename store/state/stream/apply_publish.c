@@ -577,7 +577,6 @@ void apply_publish_members_needs(struct needs *n, const struct command_atomic *c
         member.flags &= ~skipped;
         apply_publish_needs(n, &member);
         skipped |= member.flags & PUBLISH_ROLLUP_SUBJECT;
-        if (needs_ahead(n)) needs_count_member(n);
     }
 }
 

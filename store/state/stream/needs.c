@@ -5,18 +5,11 @@
 
 #define PIECE_MESSAGES 8192 /* The most that a piece of bulk work removes. */
 
-void needs_count_member(struct needs *n)
-{
-    n->state->ready.commands_left -= n->state->ready.commands_left != 0;
-}
-
 void needs_pending_page(struct needs *n, const struct consumer *c, stream_seq seq)
 {
     bool ready = pending_ready(&c->pending, seq);
     if (!pending_ready(&c->held, seq)) ready = false;
-    if (pending_ready(&c->given_up, seq) && ready) return;
-    n->waiting = true;
-    needs_count_member(n);
+    if (!pending_ready(&c->given_up, seq) || !ready) needs_ready(n, false);
 }
 
 void needs_pending_pages(struct needs *n, const struct consumer *c, struct reader seqs)

@@ -56,12 +56,13 @@ void purge_needs(struct needs *n, const struct command_purge *c);
 
 /* ---- the pass ahead ---- */
 
+/* Each call counts as a command of the window. That bounds the look-ups and reads of one pass,
+ * however many messages its commands name. */
 static inline void needs_ready(struct needs *n, bool ready)
 {
     n->waiting |= !ready;
+    n->state->ready.commands_left -= n->state->ready.commands_left != 0;
 }
-/* Counts a member of a command as a command, so that one pass starts a limited number of reads. */
-void needs_count_member(struct needs *n);
 /* The pages that would hold the sequence as pending, given up or held. */
 void needs_pending_page(struct needs *n, const struct consumer *c, stream_seq seq);
 /* The same for a command's list of sequences. The consumer may be NULL. */

@@ -80,6 +80,48 @@ static void an_ack_that_removes_nothing_reads_nothing(void **state)
     close_both();
 }
 
+/* Returns the most work of one step of apply, for an entry in which each ack names 500 messages. */
+static uint64_t longest_step_of_acks(unsigned count)
+{
+    stream_seq seqs[500];
+    struct writer commands;
+    open_both(MIB(64), LEVEL_NEWEST);
+    struct stream *s =
+        many_subjects("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}",
+                      "{\"durable_name\":\"C\",\"ack_policy\":\"explicit\"}");
+    struct command_ack ack = {.stream = s->id,
+                              .consumer = stream_consumer(s, TEXT("C"))->id,
+                              .kind = ACK_ACK,
+                              .seq_count = ARRAY_COUNT(seqs)};
+    follow_and_flush();
+    state_world_crash(&small);
+    for (size_t i = 0; i < ARRAY_COUNT(seqs); i++) {
+        seqs[i] = i + 1;
+    }
+    writer_init(&commands, 0);
+    for (unsigned i = 0; i < count; i++) {
+        entry_put_ack(&commands, &ack, seqs);
+    }
+    state_world_apply(&w, &commands);
+    uint64_t longest = 0;
+    state_wait_for_disk(small.state, true);
+    for (bool whole = false; !whole; step_env_run_all(small.env)) {
+        uint64_t before = state_work(small.state);
+        whole = state_apply_some(small.state, (struct store_at){w.last, 1}, w.entries[w.last],
+                                 before + 2);
+        if (state_work(small.state) - before > longest) longest = state_work(small.state) - before;
+    }
+    close_both();
+    return longest;
+}
+
+static void the_pass_ahead_does_not_grow_with_the_number_of_long_acks(void **state)
+{
+    (void)state;
+    uint64_t one = longest_step_of_acks(1);
+    assert_in_range(longest_step_of_acks(100), 1, 2 * one);
+}
+
 /* Applies the commands on both replicas, and expects that the cold one reads nothing on the loop.
  */
 static void assert_prepared(struct writer *commands)
@@ -173,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_consumer_is_created_while_the_cache_keeps_no_page),
         cmocka_unit_test(an_ack_that_removes_nothing_reads_nothing),
+        cmocka_unit_test(the_pass_ahead_does_not_grow_with_the_number_of_long_acks),
         cmocka_unit_test(a_source_that_starts_at_a_time_is_prepared),
         cmocka_unit_test(a_wildcard_that_a_batch_expects_is_prepared),
         cmocka_unit_test(the_schedules_that_fire_are_read_ahead),
