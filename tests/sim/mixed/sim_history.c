@@ -37,6 +37,13 @@ struct order {
     unsigned at[HISTORY_OPS + 1];
 };
 
+/* What an order leaves until an operation or the audit must see it. */
+struct delay {
+    bool rollups;       /* The removals of all rollups. */
+    uint32_t acks_from; /* If not 0: the acks of operation `op` from this position of its list. */
+    unsigned op;
+};
+
 static char reason[300];
 
 static bool reject(const char *format, ...) PRINTF_LIKE(1, 2);
@@ -207,24 +214,47 @@ complete_rollups(const struct history *h, const struct order *o, unsigned end, s
     }
 }
 
-/* Returns false if the order is not possible. The sequence of a rollup fixes its place among the
- * publishes, so only `late_rollups` shows how late its removals may come. */
-static bool
-run_order(const struct history *h, const struct order *o, bool late_rollups, struct run *run)
+/* Applies the acks at the positions [from, to) of an operation's list. */
+static void apply_acks(struct model *m, const struct model_op *op, uint32_t from, uint32_t to)
 {
+    static struct model_op part;
+    static struct model_outcome outcome;
+    part = *op;
+    part.count = to - from;
+    memcpy(part.list, op->list + from, part.count * sizeof part.list[0]);
+    CHECK(sim_model_apply(m, &part, &outcome));
+}
+
+/* Returns false if the order is not possible. The sequence of a rollup fixes its place among the
+ * publishes, so only a delay shows how late its removals may come. */
+static bool
+run_order(const struct history *h, const struct order *o, struct delay delay, struct run *run)
+{
+    const struct model_op *half_done = NULL;
     if (!respects_time(h, o)) return false;
     sim_model_copy(&run->at_end, &h->before);
     for (unsigned i = 0; i < o->count; i++) {
         unsigned index = o->at[i];
-        if (late_rollups) complete_rollups(h, o, i, &run->at_end);
+        if (delay.rollups) complete_rollups(h, o, i, &run->at_end);
+        if (half_done != NULL && (index == h->count || precedes(h, delay.op, index))) {
+            apply_acks(&run->at_end, half_done, delay.acks_from, half_done->count);
+            half_done = NULL;
+        }
         if (index == h->count) {
             sim_model_copy(&run->at_audit, &run->at_end);
             continue;
         }
         const struct model_op *op = &h->ops[index];
         struct model_outcome *outcome = &run->outcomes[index];
-        bool possible = late_rollups ? sim_model_begin(&run->at_end, op, outcome)
-                                     : sim_model_apply(&run->at_end, op, outcome);
+        if (delay.acks_from != 0 && index == delay.op) {
+            apply_acks(&run->at_end, op, 0, delay.acks_from);
+            outcome->refused = false;
+            outcome->purged = 0;
+            half_done = op;
+            continue;
+        }
+        bool possible = delay.rollups ? sim_model_begin(&run->at_end, op, outcome)
+                                      : sim_model_apply(&run->at_end, op, outcome);
         if (!possible) return false;
     }
     keep_for_restored_lists(h, &run->at_audit);
@@ -430,7 +460,7 @@ static bool one_order_fits(const struct history *h, struct model *after)
     unsigned fitting = 0;
     struct order o = order_first(h);
     do {
-        if (!run_order(h, &o, false, &run)) continue;
+        if (!run_order(h, &o, (struct delay){0}, &run)) continue;
         memset(&range, 0, sizeof range);
         range_add(&range, h, &run);
         if (allows(&range, h, &run.at_audit, &run.at_end))
@@ -439,23 +469,43 @@ static bool one_order_fits(const struct history *h, struct model *after)
     return fitting != 0;
 }
 
-static bool lies_between_orders(const struct history *h, struct model *after)
+/* Adds all possible orders to the range. They all give each sequence the same message, so the first
+ * one sets *end. */
+static void add_orders(struct range *range,
+                       const struct history *h,
+                       struct delay delay,
+                       struct model *after,
+                       struct model *end)
 {
     static struct run run;
-    static struct range range;
-    static struct model end; /* All possible orders give each sequence the same message. */
     struct order o = order_first(h);
+    do {
+        if (!run_order(h, &o, delay, &run)) continue;
+        if (range->orders == 0) sim_model_copy(end, &run.at_end);
+        merge_run(after, h, &run, range->orders == 0);
+        range_add(range, h, &run);
+    } while (order_next(&o));
+}
+
+static bool lies_between_orders(const struct history *h, struct model *after)
+{
+    static struct range range;
+    static struct model end;
     memset(&range, 0, sizeof range);
     range.between_orders = true;
-    do {
-        for (unsigned late_rollups = 0; late_rollups < 2; late_rollups++) {
-            if (!run_order(h, &o, late_rollups != 0, &run)) continue;
-            if (range.orders == 0) sim_model_copy(&end, &run.at_end);
-            merge_run(after, h, &run, range.orders == 0);
-            range_add(&range, h, &run);
+    add_orders(&range, h, (struct delay){0}, after, &end);
+    add_orders(&range, h, (struct delay){.rollups = true}, after, &end);
+    if (range.orders == 0) return false;
+    if (allows(&range, h, after, &end)) return true;
+    /* Each ack of a list is a request of its own, so other operations can come between two. */
+    for (unsigned i = 0; i < h->count; i++) {
+        if (h->ops[i].type != OP_TERM && h->ops[i].type != OP_NAK) continue;
+        for (uint32_t from = 1; from < h->ops[i].count; from++) {
+            add_orders(&range, h, (struct delay){.acks_from = from, .op = i}, after, &end);
+            if (allows(&range, h, after, &end)) return true;
         }
-    } while (order_next(&o));
-    return range.orders != 0 && allows(&range, h, after, &end);
+    }
+    return false;
 }
 
 enum history_verdict sim_history_check(const struct history *h, struct model *after)

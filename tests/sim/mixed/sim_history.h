@@ -8,7 +8,8 @@
  * has a second chance, in which each fact is judged alone: a message must be there if all possible
  * orders have it, and must be gone if none has it. A purge counts no more than in one of them, and
  * multi_last must have every key that has a value in all of them. Whether a message is there and
- * which dead letters it has is one fact, since one command must change both. */
+ * which dead letters it has is one fact, since one command must change both. A list of
+ * terminations or NAKs is many requests, so the possible orders include those that interrupt it. */
 #pragma once
 
 #include "tests/sim/mixed/sim_model.h"
