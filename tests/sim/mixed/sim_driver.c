@@ -454,3 +454,8 @@ uint32_t sim_driver_idle_acks(const struct driver *d, uint64_t *work)
     *work = d->clients[0].work_at_answer - d->clients[0].work_at_send;
     return d->history.count != 0 && (op->type == OP_NAK || op->type == OP_PROGRESS) ? op->count : 0;
 }
+
+bool sim_driver_copy_is_blocked(struct driver *d)
+{
+    return sim_model_copy_is_blocked(&d->after);
+}

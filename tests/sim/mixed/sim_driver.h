@@ -31,3 +31,5 @@ void sim_driver_audit_restored(struct driver *d, uint64_t backup_from_ns, uint64
 uint32_t sim_driver_idle_acks(const struct driver *d, uint64_t *work);
 /* Prints the operations of the latest round and fails the seed. */
 _Noreturn void sim_driver_fail(const struct driver *d, const char *why);
+/* Returns true if one of its streams is too full to copy, so that the leader keeps trying. */
+bool sim_driver_copy_is_blocked(struct driver *d);

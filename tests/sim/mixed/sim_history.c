@@ -364,12 +364,24 @@ allows_keys(const struct op_range *r, const struct model_op *op, const struct mo
     return true;
 }
 
+/* Returns true if the message remains, and the round has removed all later ones that its key had
+ * at the start. Publishes of the round may lie above the bound of a multi_last. */
+static bool is_uncovered(const struct model_stream *end, uint32_t last_before, uint32_t seq)
+{
+    for (uint32_t later = seq + 1; later <= last_before; later++) {
+        const struct model_message *msg = &end->messages[later];
+        if (msg->stored && msg->key == end->messages[seq].key) return false;
+    }
+    return end->messages[seq].stored;
+}
+
 /* A read that overlaps a removal has two more freedoms. A message that is removed between its
  * delivery and its sending uses up part of a fetch. If the value that multi_last has picked is
  * deleted, the key's previous value is sent in its place. */
 static bool allows_read(const struct op_range *r,
                         const struct model_op *op,
                         const struct model_stream *s,
+                        uint32_t last_before,
                         bool overlapped)
 {
     const struct model_answer *a = &op->answer;
@@ -383,7 +395,9 @@ static bool allows_read(const struct op_range *r,
         return reject("a read got its messages out of order");
     for (uint32_t seq = 1; seq <= s->last && (next < a->count || !limited); seq++) {
         bool got = next < a->count && a->seqs[next] == seq;
-        if ((r->readable[seq] & some(got)) == 0)
+        bool in_place = got && overlapped && op->type == OP_GET_LASTS && seq <= last_before &&
+                        is_uncovered(s, last_before, seq);
+        if ((r->readable[seq] & some(got)) == 0 && !in_place)
             return reject("a read %s message %u", got ? "got" : "missed", seq);
         if (got && a->values[next++] != s->messages[seq].value)
             return reject("message %u has the wrong payload", seq);
@@ -410,7 +424,8 @@ static bool allows_op(const struct range *range,
      * miss it. The round's first audit has judged that get. */
     bool instant = h->restored && h->audit_from_ns == h->audit_to_ns;
     if (instant && op->type != OP_FETCH && !precedes(h, index, h->count)) return true;
-    return !sim_model_is_read(op) || allows_read(r, op, &end->streams[op->stream], overlapped);
+    return !sim_model_is_read(op) || allows_read(r, op, &end->streams[op->stream],
+                                                 h->before.streams[op->stream].last, overlapped);
 }
 
 static bool allows_consumers(const struct model_stream *s, const struct history_audit *audit)

@@ -130,6 +130,9 @@ static void run_idle_acks(const struct mixed *m, struct driver *d)
     await_drivers(m);
     uint64_t acks = sim_driver_idle_acks(d, &work);
     if (acks == 0) return;
+    for (unsigned i = 0; i < WORKLOADS; i++) {
+        if (sim_driver_copy_is_blocked(m->drivers[i])) return; /* Its tries would count too. */
+    }
     snprintf(why, sizeof why, "%" PRIu64 " acks that remove nothing took %" PRIu64 " units of work",
              acks, work);
     sim_trace(m->world.sim, "%s", why);

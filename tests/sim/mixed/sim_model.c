@@ -406,3 +406,12 @@ void sim_model_settle(struct model *m)
         enforce_interest(m, &m->streams[i]);
     }
 }
+
+bool sim_model_copy_is_blocked(struct model *m)
+{
+    for (struct model_stream *s = m->streams; s < m->streams + m->count; s++) {
+        const struct model_stream *origin = origin_of(m, s);
+        if (origin != NULL && s->copied < origin->last) return true;
+    }
+    return false;
+}

@@ -167,3 +167,5 @@ uint32_t sim_model_unacked(const struct model_stream *s, unsigned consumer);
 /* Returns the sequence of the newest stored message that matches, or 0. */
 uint32_t sim_model_last(const struct model_stream *s, struct model_filter filter);
 struct model_filter sim_model_filter_of(unsigned key);
+/* Returns true if a settled copy lacks messages of its origin, because it is full. */
+bool sim_model_copy_is_blocked(struct model *m);

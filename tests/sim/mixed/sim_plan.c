@@ -292,6 +292,18 @@ static bool is_for_consumer(const struct model_op *op)
     return op->type >= OP_CREATE_CONSUMER && op->type <= OP_PROGRESS;
 }
 
+/* Deleting a consumer of an interest stream removes its messages in steps. Which of them a new
+ * last_per_subject consumer lists meanwhile depends on the step, so no round has both. */
+static bool lists_beside_deletion(const struct choice *c)
+{
+    bool lists = false, deletes = false;
+    for (const struct model_op *op = c->history->ops; op <= c->op; op++) {
+        lists |= op->type == OP_CREATE_CONSUMER && op->deliver == MODEL_LAST_PER_SUBJECT;
+        deletes |= op->type == OP_DELETE_CONSUMER;
+    }
+    return lists && deletes && c->stream->config->retention == MODEL_INTEREST;
+}
+
 static bool choose_for_consumer(const struct choice *c)
 {
     struct model_op *op = c->op;
@@ -320,7 +332,7 @@ static bool choose_read(const struct choice *c)
 static bool choose(const struct choice *c)
 {
     struct model_op *op = c->op;
-    if (is_for_consumer(op)) return choose_for_consumer(c);
+    if (is_for_consumer(op)) return choose_for_consumer(c) && !lists_beside_deletion(c);
     if (sim_model_is_read(op)) return choose_read(c);
     if (op->type == OP_PUBLISH) return choose_publish(c);
     if (op->type == OP_BATCH) return choose_messages(c, any_size(c, BATCH_MAX), SMALL_BYTES);

@@ -4,6 +4,7 @@
 #include <ftw.h>
 #include <limits.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -34,6 +35,7 @@ static struct {
     char dir[PATH_MAX];
     bool (*done)(void *ctx); /* Ends a following backup; NULL: none runs. */
     void *ctx;
+    void (*submit)(struct env_worker *worker, struct env_job *job); /* The real environment's. */
 } tool;
 
 /* ---- the simulated connection ---- */
@@ -226,9 +228,43 @@ int sim_tool_open_copy(struct env *env, const char *dir, uint64_t cache_bytes, s
                                                                              out);
 }
 
+struct barrier {
+    struct env_job job;
+    sem_t reached;
+};
+
+static void barrier_run(struct env_job *job)
+{
+    CHECK(sem_post(&CONTAINER_OF(job, struct barrier, job)->reached) == 0);
+}
+
+static void barrier_done(struct env_job *job)
+{
+    free(CONTAINER_OF(job, struct barrier, job));
+}
+
+static void submit_and_wait(struct env_worker *worker, struct env_job *job)
+{
+    struct barrier *b = check_alloc(sizeof *b);
+    b->job = (struct env_job){.run = barrier_run, .done = barrier_done};
+    CHECK(sem_init(&b->reached, 0, 0) == 0);
+    tool.submit(worker, job);
+    tool.submit(worker, &b->job);
+    while (sem_wait(&b->reached) != 0)
+        CHECK(errno == EINTR);
+}
+
+/* A tool has real threads, and only one thread at a time may use a simulated store. */
 int sim_tool_open_kv(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
 {
+    static struct env_ops ops;
     (void)cache_bytes;
+    if (env->ops != &ops) {
+        ops = *env->ops;
+        tool.submit = ops.worker_submit;
+        ops.worker_submit = submit_and_wait;
+        env->ops = &ops;
+    }
     return sim_kv_open(sim_kv_new(), env, dir, out);
 }
 
