@@ -158,7 +158,7 @@ static void swap_or_read(struct client *c)
 /* A front refuses a put or an API request that it could not send for 30 s. */
 static bool is_stale(const struct nats_message *m)
 {
-    return has(m->payload, "10008") || has(m->header, "NATS/1.0 408");
+    return has(m->payload, "\"err_code\":10008") || has(m->header, "NATS/1.0 408");
 }
 
 static bool swapped(struct client *c, const struct nats_message *m)
