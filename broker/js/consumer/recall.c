@@ -9,12 +9,19 @@
 
 #define STEP_MESSAGES 64
 
+struct recall_consumer {
+    uint32_t id;
+    /* Its last delivery when the pass began. The holder's later ones stay. Their times would not
+     * tell them apart, since a leader may set the log's time back. */
+    uint64_t until_cseq;
+};
+
 static void add_consumers(struct recall *r, const struct stream *s, size_t *max)
 {
     for (const struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
         if (c->pending.count == 0) continue;
         ARRAY_ROOM(r->consumers, *max, r->count + 1, 16);
-        r->consumers[r->count++] = c->id;
+        r->consumers[r->count++] = (struct recall_consumer){c->id, c->delivered.cseq};
     }
 }
 
@@ -22,7 +29,6 @@ void recall_begin(struct recall *r)
 {
     size_t max = 0;
     CHECK((r->holder != 0) != (r->fate != NULL) && r->consumers == NULL);
-    r->until_ns = state_now(r->engine->o.state).ns;
     /* A front also gets deliveries of other accounts, through imports. */
     LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node)
         add_consumers(r, js->stream, &max);
@@ -40,7 +46,7 @@ static void take_back(struct engine *e, const struct consumer *c, const struct c
     propose_close(e->o.group, NULL);
 }
 
-static enum recall_result step_consumer(struct recall *r, struct consumer *c)
+static enum recall_result step_consumer(struct recall *r, struct consumer *c, uint64_t until_cseq)
 {
     struct pending_range page;
     struct consumer_pending p;
@@ -56,7 +62,7 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c)
             enum recall_fate fate = r->fate(r, c, &p);
             if (fate == RECALL_LOST) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
             if (fate == RECALL_UNSENT) take_back(r->engine, c, &p);
-        } else if (p.holder == r->holder && p.time_ns <= r->until_ns && r->lost(r, c, p.cseq)) {
+        } else if (p.holder == r->holder && p.cseq <= until_cseq && r->lost(r, c, p.cseq)) {
             take_back(r->engine, c, &p);
             r->proposed = true;
         }
@@ -69,8 +75,9 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c)
 enum recall_result recall_step(struct recall *r)
 {
     if (r->count == 0 || !r->engine->started) return RECALL_DONE;
-    struct consumer *c = state_consumer_by_id(r->engine->o.state, r->consumers[r->count - 1]);
-    enum recall_result result = c == NULL ? RECALL_DONE : step_consumer(r, c);
+    const struct recall_consumer *at = &r->consumers[r->count - 1];
+    struct consumer *c = state_consumer_by_id(r->engine->o.state, at->id);
+    enum recall_result result = c == NULL ? RECALL_DONE : step_consumer(r, c, at->until_cseq);
     if (result != RECALL_DONE) return result;
     r->after = 0;
     r->count--;

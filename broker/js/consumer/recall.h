@@ -25,8 +25,7 @@ struct recall {
     enum recall_fate (*fate)(struct recall *r,
                              const struct consumer *c,
                              const struct consumer_pending *p);
-    int64_t until_ns;    /* The log's time at the start. Later deliveries stay. */
-    uint32_t *consumers; /* The ids of those that remain; the pass is at the last one. */
+    struct recall_consumer *consumers; /* Those that remain; the pass is at the last one. */
     size_t count;
     stream_seq after;
     bool proposed;  /* It has taken something back. */
