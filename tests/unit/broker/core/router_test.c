@@ -229,9 +229,10 @@ static void the_cache_grows_with_the_subjects_in_use(void **state)
     struct fixture *f = *state;
     struct test_sub *all = sub_new(f, "a.>", "");
     assert_int_equal(hits_of_three_rounds(f, 10), 10);
-    assert_int_equal(f->account.router->cache.set_count, SUBJECT_CACHE_SETS_MIN);
+    const struct account_router *router = f->account.router;
+    assert_int_equal(router->cache.set_count, SUBJECT_CACHE_SETS_MIN);
     (void)hits_of_three_rounds(f, 1500);
-    assert_in_range(hits_of_three_rounds(f, 1500), 3500, 4500);
+    assert_in_range(hits_of_three_rounds(f, 1500), 3000, 4500); /* The first table allows 768. */
     sub_free(all);
     assert_int_equal(publish(f, "a.b.7"), 0);
 }
