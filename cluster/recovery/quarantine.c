@@ -398,10 +398,24 @@ int quarantine_restore_finish(struct quarantine *q)
     char from[QUARANTINE_PATH_BYTES];
     quarantine_path(q->dir, RESTORING, from);
     int rc = q->env->ops->dir_list(q->env, from, names_add, &entries);
+    for (size_t i = 0; rc == 0 && i < entries.count; i++)
+        rc = quarantine_set_aside(q, entries.at[i]);
     if (rc == 0 && entries.count != 0) rc = move_entries(q->env, &entries, from, q->dir);
     if (rc == 0) rc = q->env->ops->unlink(q->env, from);
     names_free(&entries);
     return rc == E_NOTFOUND ? 0 : rc;
+}
+
+int quarantine_put_in_place(struct quarantine *q, const char *name)
+{
+    char from[QUARANTINE_PATH_BYTES];
+    char to[QUARANTINE_PATH_BYTES];
+    quarantine_path(q->dir, name, from);
+    quarantine_path(q->dir, RESTORING, to);
+    int rc = q->env->ops->dir_sync(q->env, from);
+    if (rc == 0) rc = q->env->ops->rename(q->env, from, to);
+    if (rc == 0) rc = q->env->ops->dir_sync(q->env, q->dir);
+    return rc == 0 ? quarantine_restore_finish(q) : rc;
 }
 
 /* The empty store is renamed into the folder `refill`, which is deleted before each opening. If
@@ -412,10 +426,8 @@ int quarantine_restore(struct quarantine *q, const char *name)
     struct names entries = {0};
     char trash[QUARANTINE_PATH_BYTES];
     char from[QUARANTINE_PATH_BYTES];
-    char to[QUARANTINE_PATH_BYTES];
     quarantine_path(q->dir, QUARANTINE_REFILL, trash);
     quarantine_path(q->dir, name, from);
-    quarantine_path(q->dir, RESTORING, to);
     LOG_CODE(WRN, LOG_QUARANTINE,
              "An earlier version quarantined %s, possibly after a mere I/O error, and this node "
              "has received no data since. Putting it back to try it again",
@@ -424,7 +436,5 @@ int quarantine_restore(struct quarantine *q, const char *name)
     if (rc == 0) rc = env->ops->dir_list(env, q->dir, note_store_entry, &entries);
     if (rc == 0) rc = move_entries(env, &entries, q->dir, trash);
     names_free(&entries);
-    if (rc == 0) rc = env->ops->rename(env, from, to);
-    if (rc == 0) rc = env->ops->dir_sync(env, q->dir);
-    return rc == 0 ? quarantine_restore_finish(q) : rc;
+    return rc == 0 ? quarantine_put_in_place(q, name) : rc;
 }

@@ -9,7 +9,7 @@
  *     removed           mark: the cluster has removed this node; its text says how
  *     refill/           an empty state, while a checkpoint is fetched; or an empty store, while the
  *                       real one is corrupt and no peer has data; or the log that salvage is writing
- *     restoring/        a quarantined store that is being put back
+ *     restoring/        a quarantined store or a salvaged log that is being put in place
  *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
  * version moved it there, which did so after mere I/O errors, too
  *
@@ -113,5 +113,8 @@ void quarantine_note_any(void *ctx, const char *name);
 NODISCARD int quarantine_find_unconfirmed(const struct quarantine *q, char name[64], bool *found);
 /* Deletes the store in place, which must be closed and hold no entry, and puts `name` back. */
 NODISCARD int quarantine_restore(struct quarantine *q, const char *name);
-/* Completes a quarantine_restore that a crash interrupted, if there was one. */
+/* Moves the entries of the folder `name` into the store, which must be closed, and quarantines
+ * those that they replace. After a crash, quarantine_restore_finish does all of that or nothing. */
+NODISCARD int quarantine_put_in_place(struct quarantine *q, const char *name);
+/* Completes a quarantine_put_in_place that a crash interrupted, if there was one. */
 NODISCARD int quarantine_restore_finish(struct quarantine *q);

@@ -107,13 +107,18 @@ static int read_entries(struct salvage_job *j)
     return rc == 0 && is_failed_call(j->rescued.unread) ? j->rescued.unread : rc;
 }
 
-/* Writes the new log into an empty folder. */
-static int write_log(struct salvage_job *j, const char *dir)
+static int make_empty_folder(struct env *env, const char *dir)
 {
     bool any = false;
+    int rc = env->ops->mkdir(env, dir);
+    if (rc == 0) rc = env->ops->dir_list(env, dir, quarantine_note_any, &any);
+    return rc == 0 && any ? E_IO : rc;
+}
+
+static int write_log(struct salvage_job *j, const char *dir)
+{
     int rc = j->env->ops->mkdir(j->env, dir);
-    if (rc == 0) rc = j->env->ops->dir_list(j->env, dir, quarantine_note_any, &any);
-    if (rc != 0 || any) return rc != 0 ? rc : E_IO;
+    if (rc != 0) return rc;
     uint64_t incarnation = boots_new_incarnation(j->env);
     struct salvage_options o = {.env = j->env,
                                 .dir = dir,
@@ -130,15 +135,15 @@ static int write_log(struct salvage_job *j, const char *dir)
 /* The old log stays in place until the new one is durable, so a run that fails can be repeated. */
 static int new_log(struct salvage_job *j)
 {
-    char dir[QUARANTINE_PATH_BYTES];
-    quarantine_path(j->quarantine.dir, QUARANTINE_REFILL, dir);
+    char refill[QUARANTINE_PATH_BYTES], dir[QUARANTINE_PATH_BYTES];
+    quarantine_path(j->quarantine.dir, QUARANTINE_REFILL, refill);
+    quarantine_path(refill, "log", dir);
     quarantine_space_delete(&j->quarantine, QUARANTINE_REFILL);
-    int rc = write_log(j, dir);
+    int rc = make_empty_folder(j->env, refill);
+    if (rc == 0) rc = write_log(j, dir);
     if (rc == 0 && j->store_rc != 0) rc = quarantine_set_aside(&j->quarantine, "data");
     if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
-    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "log");
-    if (rc == 0) rc = j->env->ops->rename(j->env, dir, j->log_dir);
-    if (rc == 0) rc = j->env->ops->dir_sync(j->env, j->quarantine.dir);
+    if (rc == 0) rc = quarantine_put_in_place(&j->quarantine, QUARANTINE_REFILL);
     unsigned long long kept = j->at.index + j->rescued.count;
     if (rc != 0) {
         printf("%s: the log can't be made anew: %s\n", j->quarantine.dir, err_text(rc));
@@ -317,6 +322,9 @@ int tool_salvage(int argc, char **argv)
     /* The operator's key file may be readable only by root. */
     int key_rc = store_key_unlock(&j.keyring, j.env, j.quarantine.dir, j.key_file);
     if (key_rc != 0) return key_rc == E_KEY ? EXIT_KEY : EXIT_USAGE;
+    if (tool_salvage_become_owner(j.log_dir) != 0) return EXIT_USAGE;
+    if (cannot_judge(j.quarantine.dir, quarantine_restore_finish(&j.quarantine))) return EXIT_DISK;
+    /* The log may have come into place only now. */
     if (tool_salvage_become_owner(j.log_dir) != 0) return EXIT_USAGE;
     bool any = false;
     int rc = j.env->ops->dir_list(j.env, j.log_dir, quarantine_note_any, &any);

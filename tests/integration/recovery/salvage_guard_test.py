@@ -84,6 +84,25 @@ def test_a_salvage_that_cannot_write_can_be_repeated(node):
     assert node.start().messages() == 10
 
 
+def test_a_salvage_that_ends_at_any_rename_can_be_repeated(node):
+    spoil_log(node)
+    without_log = 0
+    for _ in salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS):
+        without_log += not Path(damage.store_dir(node), "log").exists()
+        again = node.salvage()
+        assert again.returncode == 0, again.stdout
+        assert node.start().messages() == 10
+        node.kill()
+    assert without_log == 1
+
+
+def test_a_start_completes_a_salvage_that_has_moved_the_old_log(node):
+    spoil_log(node)
+    faulty = salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS)
+    assert any(not Path(damage.store_dir(node), "log").exists() for _ in faulty)
+    assert node.start().messages() == 10
+
+
 def test_a_failed_read_does_not_hide_that_other_nodes_have_copies(env):
     env.only_gannet()
     nodes = env.cluster(3).wait_jetstream()
