@@ -152,19 +152,24 @@ static void ask_host(struct transfer *t)
     freeaddrinfo(all);
 }
 
+/* Returns the whole URL for a redirect's target, which may be relative to the current one. */
+static const char *resolve(const struct transfer *t, const char *to)
+{
+    if (to[strcspn(to, ":/?")] == ':') return to;
+    if (to[0] == '/' && to[1] == '/') return arena_print(t->arena, "https:%s", to);
+    size_t kept = to[0] == '/' ? 0 : strcspn(t->target, "?");
+    while (to[0] != '?' && kept != 0 && t->target[kept - 1] != '/')
+        kept--;
+    return arena_print(t->arena, "https://%s%.*s%s", t->host_header, (int)kept, t->target, to);
+}
+
 static void follow_redirects(struct transfer *t)
 {
     for (int i = 0; i < REDIRECTS_MAX && t->failure == NULL && t->location != NULL; i++) {
         const char *from = t->host_header, *to = t->location;
         t->location = NULL;
         t->status = 0;
-        if (to[0] != '/') {
-            t->url = to;
-        } else if (to[1] == '/') {
-            t->url = arena_print(t->arena, "https:%s", to);
-        } else {
-            t->url = arena_print(t->arena, "https://%s%s", from, to);
-        }
+        t->url = resolve(t, to);
         if (!parse_url(t)) {
             t->failure = "the answer redirects to an address that is no https:// URL";
             return;

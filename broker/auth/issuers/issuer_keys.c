@@ -11,6 +11,9 @@
 #include "store/base/file.h"
 #include "store/base/logger.h"
 
+/* Doctor reports a warning for 15 minutes, so a lasting failure repeats it before then. */
+#define FAILURES_PER_WARNING 20
+
 struct source {
     struct list_node node; /* In auth.key_sources. */
     struct auth *auth;
@@ -21,7 +24,8 @@ struct source {
     struct list logins; /* Of struct auth_retry. */
     struct env_timer refresh;
     uint64_t next_demand_ns;
-    bool configured, reading, failing;
+    uint64_t failures; /* Reads that have failed since the last good one. */
+    bool configured, reading;
     struct env_worker *worker;
     struct env_job job;
     /* The worker's results. */
@@ -31,26 +35,40 @@ struct source {
     struct arena scratch;
 };
 
+/* Returns the saved key set, in the scratch arena; an empty text if there is none. */
+static struct text copy_read(struct source *s, const char *path)
+{
+    struct slice saved = {0};
+    struct text json = TEXT("");
+    if (file_read_all(s->auth->env, path, JWS_KEY_SET_BYTES_MAX, &saved) == 0)
+        json = arena_text(&s->scratch, (struct text){(const char *)saved.at, saved.bytes});
+    slice_release(&saved);
+    return json;
+}
+
+/* Deletes an outdated copy that it cannot replace, because that may hold a withdrawn key. */
+static void copy_save(struct source *s, const char *path, struct text json)
+{
+    struct env *env = s->auth->env;
+    const char *temporary = arena_print(&s->scratch, "%s.new", s->copy);
+    if (file_replace(env, s->dir, s->copy, temporary, json) == 0) return;
+    LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot save the keys of issuer %s in %s", s->o.issuer, s->dir);
+    if (!text_equal(copy_read(s, path), json) && env->ops->unlink(env, path) == 0)
+        (void)env->ops->dir_sync(env, s->dir);
+}
+
 static void read_run(struct env_job *job)
 {
     struct source *s = CONTAINER_OF(job, struct source, job);
-    struct env *env = s->auth->env;
     struct text json;
     s->read = key_source_read(&s->o, &s->scratch, &json, &s->why);
     s->good = s->read != NULL;
     if (s->copy == NULL) return;
+    const char *path = arena_print(&s->scratch, "%s/%s", s->dir, s->copy);
     if (s->good) {
-        const char *temporary = arena_print(&s->scratch, "%s.new", s->copy);
-        if (file_replace(env, s->dir, s->copy, temporary, json) != 0)
-            LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot save the keys of issuer %s in %s", s->o.issuer,
-                     s->dir);
+        copy_save(s, path, json);
     } else if (s->keys == NULL) { /* Only now, because the issuer may have withdrawn one of them. */
-        struct slice saved = {0};
-        const char *path = arena_print(&s->scratch, "%s/%s", s->dir, s->copy);
-        if (file_read_all(env, path, JWS_KEY_SET_BYTES_MAX, &saved) == 0)
-            s->read =
-                jws_keys_new((struct text){.at = (const char *)saved.at, .bytes = saved.bytes});
-        slice_release(&saved);
+        s->read = jws_keys_new(copy_read(s, path));
     }
 }
 
@@ -63,16 +81,16 @@ static void read_done(struct env_job *job)
         s->keys = s->read;
         s->read = NULL;
     }
-    if (!good && !s->failing)
+    if (!good && s->failures % FAILURES_PER_WARNING == 0)
         LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot read the keys of issuer %s, and %s: %s", s->o.issuer,
                  s->keys == NULL ? "its tokens are refused" : "the known ones stay in use", s->why);
-    if (good && (s->failing || first)) LOG(INF, "Read the keys of issuer %s", s->o.issuer);
+    if (good && (s->failures != 0 || first)) LOG(INF, "Read the keys of issuer %s", s->o.issuer);
     if (good && jws_keys_count(s->keys) == 0)
         LOG_CODE(WRN, LOG_ISSUER_KEYS, "Issuer %s has no usable key, so its tokens are refused",
                  s->o.issuer);
     arena_free(&s->scratch);
     s->reading = false;
-    s->failing = !good;
+    s->failures = good ? 0 : s->failures + 1;
     if (s->configured)
         env_timer_start(&s->refresh, good ? ISSUER_KEYS_REFRESH_NS : ISSUER_KEYS_RETRY_NS);
     auth_retry_resume_all(&s->logins, good);

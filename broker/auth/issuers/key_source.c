@@ -5,6 +5,8 @@
 #include "broker/auth/issuers/https_get.h"
 #include "store/base/file.h"
 
+#define BYTE_ORDER_MARK TEXT("\xef\xbb\xbf")
+
 struct fetch {
     const struct issuer_options *o;
     struct arena *arena;
@@ -57,7 +59,9 @@ static struct text read_file(struct fetch *f)
     char *at = arena_alloc(f->arena, JWS_KEY_SET_BYTES_MAX);
     ptrdiff_t got = file_read_external(f->o->keys_file, at, JWS_KEY_SET_BYTES_MAX);
     if (got < 0) f->why = arena_print(f->arena, "%s: %s", f->o->keys_file, strerror(errno));
-    return (struct text){.at = at, .bytes = got < 0 ? 0 : (size_t)got};
+    struct text all = {.at = at, .bytes = got < 0 ? 0 : (size_t)got};
+    size_t mark = text_starts(all, BYTE_ORDER_MARK) ? BYTE_ORDER_MARK.bytes : 0;
+    return (struct text){.at = at + mark, .bytes = all.bytes - mark};
 }
 
 struct jws_keys *key_source_read(const struct issuer_options *o,

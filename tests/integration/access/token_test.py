@@ -178,6 +178,45 @@ def test_a_withdrawn_key_stops_working_also_if_no_key_is_left(env, left):
     assert attempt(node.start(), KEY.token(issuer.url)) != "accepted"
 
 
+def test_a_withdrawn_key_does_not_return_after_a_failed_save(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node = start(env, config(by_discovery(issuer)) + "\njetstream { store_dir: STORE }")
+        assert attempt(node, KEY.token(issuer.url)) == "accepted"
+        [saved] = Path(node.store).rglob("issuer-*.json")
+        Path(f"{saved}.new", "in the way").mkdir(parents=True)
+        issuer.pages["/keys"] = key_set(SigningKey(kid="two"))
+        node.reload()
+        node.wait_log("Cannot save the keys")
+    node.stop()
+    assert attempt(node.start(), KEY.token(issuer.url)) != "accepted"
+
+
+def test_the_warning_of_an_issuer_that_keeps_failing_is_repeated(env):
+    with Issuer(env.folder + "/issuer") as issuer:
+        issuer.pages.clear()
+        node = start(env, config(by_discovery(issuer)))
+
+        def warned_twice():
+            node.reload()  # Each reload reads the keys again.
+            return node.log().count("Cannot read the keys") == 2
+
+        eventually(warned_twice, 60)
+        assert len(issuer.requests) > 20
+
+
+@pytest.mark.parametrize(("location", "path"), [("new", "/realm/new"), ("?v=2", "/realm/keys?v=2")])
+def test_a_redirect_may_be_relative(env, location, path):
+    with Issuer(env.folder + "/issuer") as issuer:
+        issuer.redirects, issuer.pages = {"/realm/keys?v=1/1": location}, {path: key_set(KEY)}
+        source = f'issuer: "{NAME}", keys_url: "{issuer.url}/realm/keys?v=1/1", ca_file: "{issuer.authority.ca}"'
+        assert attempt(start(env, config(source)), KEY.token(NAME)) == "accepted"
+
+
+def test_a_keys_file_may_begin_with_a_byte_order_mark(env):
+    path = env.file("keys.json", "\ufeff" + key_set(KEY))
+    assert attempt(start(env, config(f'issuer: "{NAME}", keys_file: "{path}"')), KEY.token(NAME)) == "accepted"
+
+
 def test_a_reload_takes_a_keys_file_without_keys(env):
     node = start(env, config(from_file(env, KEY)))
     assert attempt(node, KEY.token(NAME)) == "accepted"
