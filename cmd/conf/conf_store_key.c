@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/common/store_key.h"
+#include "store/base/cipher/keyring.h"
 
 static void finish_key(struct conf *c, const char *name, const char *file, const char **key)
 {
@@ -33,6 +34,8 @@ void conf_store_key_finish(struct conf *c)
     finish_key(c, "prev_key", c->jetstream.prev_key_file, &c->node.secrets.prev_key);
     if (cipher != NULL && !conf_text_among(cipher, "aes|chacha|chachapoly"))
         conf_value_error(c, NULL, "jetstream.cipher must be aes, chacha or chachapoly");
+    if (c->node.secrets.key != NULL && keyring_is_blank(c->node.secrets.key))
+        conf_value_warn(c, NULL, "jetstream.key has only line ends, so it protects nothing");
     if (c->node.secrets.key == NULL && c->node.secrets.prev_key != NULL)
         conf_value_warn(c, NULL,
                         "jetstream.prev_key without jetstream.key switches encryption off");

@@ -52,6 +52,11 @@ static struct text without_line_ends(const char *secret)
     return t;
 }
 
+bool keyring_is_blank(const char *secret)
+{
+    return text_trim(text_of(secret), "\r\n").bytes == 0;
+}
+
 static void stretch(struct keyring *k, struct text secret)
 {
     k->wrapping = (struct cipher_keys){.current = WRAPPING_ID, .count = 1, .at[0].id = WRAPPING_ID};
@@ -267,6 +272,13 @@ static int add_key(struct keyring *k, const char *dir, const struct keyring_secr
         LOG_CODE(ERR, LOG_STORE_KEY,
                  "The store in %s has too many unfinished key changes. Nothing was changed. Start "
                  "with the previous key until the node has rewritten its data",
+                 dir);
+        return E_KEY;
+    }
+    if (keyring_is_blank(s->key)) {
+        LOG_CODE(ERR, LOG_STORE_KEY,
+                 "The new key for the store in %s has only line ends. Nothing was changed. Give "
+                 "the node a real key",
                  dir);
         return E_KEY;
     }

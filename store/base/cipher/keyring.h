@@ -48,3 +48,5 @@ NODISCARD int keyring_finish(const struct keyring *k, const char *dir);
 NODISCARD int keyring_export(const struct keyring *k, const char *dir);
 /* Returns true if an entry of the store's folder belongs to the key file. */
 bool keyring_knows(const char *name);
+/* Returns true for a key of only line ends. It opens a store that has it, but no store gets it. */
+bool keyring_is_blank(const char *secret);

@@ -294,6 +294,16 @@ def test_a_key_means_the_same_in_a_variable_and_in_a_file(env, writer):
     refused(node)
 
 
+def test_a_key_of_only_a_line_end_opens_its_store_but_encrypts_no_new_one(env):
+    node = ocis_node(env, GANNET_STORE_KEY="\n")
+    done = node.run("server")
+    assert done.returncode != 0 and "Give the node a real key" in done.stdout + done.stderr
+    node.binary = env.released("0.3.0")
+    texts = plant(node.start().wait_jetstream())
+    check_planted(node.restart(env.binary), texts)
+    assert "protects nothing" in node.run("server", "-t").stderr
+
+
 def test_a_process_with_a_key_dumps_no_core(env):
     dumped = []
     for given, variable in (({}, None), ({"key": OLD}, None), ({}, OLD)):
