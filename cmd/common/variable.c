@@ -30,15 +30,17 @@ const char *variable_suspicion(const char *value)
 }
 
 /* Outside the password of a URL, a `#` needs no blank before it. */
-static bool ends_address(const char *at)
+static bool ends_address(const char *line, const char *at)
 {
-    return at[0] == '#' && memchr(at, '@', strcspn(at, " \t")) == NULL;
+    if (at[0] != '#') return false;
+    size_t bytes = strcspn(at, "@ \t,");
+    return (at != line && at[-1] == ',') || at[bytes] != '@' || memmem(at, bytes, "://", 3) != NULL;
 }
 
 static struct text line_without_comment(const char *line)
 {
     const char *end = line;
-    while (*end != '\0' && !starts_comment(line, end) && !ends_address(end)) {
+    while (*end != '\0' && !starts_comment(line, end) && !ends_address(line, end)) {
         end++;
     }
     return text_trim((struct text){line, (size_t)(end - line)}, WHITE_SPACE);

@@ -13,6 +13,7 @@
 #define HOST_BYTES_MAX 255
 #define NAME_BYTES_MAX 255
 #define PATH_BYTES_MAX 1024
+#define SCHEMES "nats|nats-leaf|nats-route|leaf|tls|ws|wss"
 
 /* ---- URLs and denied subjects ---- */
 
@@ -34,6 +35,17 @@ static bool parse_url(struct arena *arena, const char *text, struct leaf_url *ou
     return u.path.bytes <= PATH_BYTES_MAX && strpbrk(out->path, " \t\r\n") == NULL;
 }
 
+/* nats-server takes any scheme, so a misspelt `tls` is no error. */
+static void check_scheme(struct conf *c, const struct conf_node *n, const char *url, size_t number)
+{
+    struct text scheme = url_split(text_of(url)).scheme;
+    if (scheme.at == NULL || conf_text_among(arena_string(&c->arena, scheme), SCHEMES)) return;
+    conf_value_warn(c, n,
+                    "leafnode url number %zu has an unknown scheme, which does not ask for TLS; "
+                    "write tls:// or nats://",
+                    number);
+}
+
 void conf_leaf_parse_urls(struct conf *c, const struct conf_node *n, void *to)
 {
     struct leaf_remote_options *o = &((struct conf_remote *)to)->o;
@@ -44,6 +56,7 @@ void conf_leaf_parse_urls(struct conf *c, const struct conf_node *n, void *to)
     o->urls = urls;
     for (size_t i = 0; i < texts.count; i++) {
         if (parse_url(&c->arena, texts.at[i], &urls[o->url_count])) {
+            check_scheme(c, n, texts.at[i], i + 1);
             o->url_count++;
             continue;
         }

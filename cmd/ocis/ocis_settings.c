@@ -112,6 +112,36 @@ static bool protects(size_t value)
            value == OCIS_STORE_KEY_FILE || value == OCIS_POLICIES || value == OCIS_MONITORING_HOST;
 }
 
+/* Returns true for addresses, numbers and words. Passwords, names and paths may contain anything.
+ */
+static bool excludes_comments(size_t value)
+{
+    static const enum ocis_value plain[] = {
+        OCIS_HOST,
+        OCIS_PORT,
+        OCIS_LOG_LEVEL,
+        OCIS_DEBUG_ADDR,
+        OCIS_CLUSTER_LISTEN,
+        OCIS_CLUSTER_ROUTES,
+        OCIS_CLUSTER_EXPECTED,
+        OCIS_CLUSTER_REMOTE,
+        OCIS_MEMORY_BUDGET,
+        OCIS_MAX_PAYLOAD,
+        OCIS_CLUSTER_ADVERTISE,
+        OCIS_FRONT_LISTEN,
+        OCIS_HUB,
+        OCIS_CLUSTER_VOTER_WAIT,
+        OCIS_MONITORING_HOST,
+        OCIS_MONITORING_PORT,
+        OCIS_PROFILE,
+        OCIS_DEFERRED_SYNC,
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(plain); i++) {
+        if (plain[i] == value) return true;
+    }
+    return ocis_settings_rows[value].type == OCIS_BOOL;
+}
+
 /* ---- YAML ---- */
 
 struct yaml_file {
@@ -161,6 +191,10 @@ static int take_setting(struct ocis *o,
     if (x.required != NULL)
         return fail(o, "%s: %s needs the variable %s, which is not set", e->place, e->path,
                     x.required);
+    if (excludes_comments(value)) { /* A variable or a block of lines may bring one. */
+        const char *text = variable_without_comment(&o->arena, x.text);
+        if (text != NULL) x.text = text;
+    }
     const char *suspicion = conf_text_suspicion(e->text, !e->plain);
     bool login = ocis_settings_rows[value].type == OCIS_SECRET || value == OCIS_AUTH_USER;
     if (login && e->plain && is_rewritten(e->text))
@@ -320,36 +354,6 @@ static int check_names(struct ocis *o)
             return fail(o, "%.*s: there is no such setting", (int)strcspn(*at, "="), *at);
     }
     return 0;
-}
-
-/* Returns true for addresses, numbers and words. Passwords, names and paths may contain anything.
- */
-static bool excludes_comments(size_t value)
-{
-    static const enum ocis_value plain[] = {
-        OCIS_HOST,
-        OCIS_PORT,
-        OCIS_LOG_LEVEL,
-        OCIS_DEBUG_ADDR,
-        OCIS_CLUSTER_LISTEN,
-        OCIS_CLUSTER_ROUTES,
-        OCIS_CLUSTER_EXPECTED,
-        OCIS_CLUSTER_REMOTE,
-        OCIS_MEMORY_BUDGET,
-        OCIS_MAX_PAYLOAD,
-        OCIS_CLUSTER_ADVERTISE,
-        OCIS_FRONT_LISTEN,
-        OCIS_HUB,
-        OCIS_CLUSTER_VOTER_WAIT,
-        OCIS_MONITORING_HOST,
-        OCIS_MONITORING_PORT,
-        OCIS_PROFILE,
-        OCIS_DEFERRED_SYNC,
-    };
-    for (size_t i = 0; i < ARRAY_COUNT(plain); i++) {
-        if (plain[i] == value) return true;
-    }
-    return ocis_settings_rows[value].type == OCIS_BOOL;
 }
 
 static void warn_of_remnant(struct ocis *o, const char *name, const char *text)

@@ -7,6 +7,7 @@ import pytest
 from ocis_service import ocis_node, write_yaml
 
 COMMENTS = [" # was old.example", "\t#c.example,d.example", "#was old.example", " ; old.example", " // old.example"]
+COMMENTS += [",#tls://u:p@old.example", ",#u:p@old.example", "#tls://u:p@old.example", "#was,u:p@old.example"]
 
 
 def shown(node, part):
@@ -31,7 +32,22 @@ def test_addresses_may_stand_on_several_lines(env, between):
     assert re.findall(r"(\w)\.example", "".join(shown(member, "cluster.routes"))) == ["a", "b"]
 
 
-@pytest.mark.parametrize("hub", ['"a.example,b.example"', "a.example;b.example", "a.example (old)", "a.example -- old"])
+def test_a_variable_in_yaml_loses_its_comment(env):
+    member = ocis_node(env, GANNET_SERVER_NAME="n1", PEERS="a.example:6222 # was,old.example:6222")
+    write_yaml(member, "nats.yaml", "gannet:\n  cluster_routes: ${PEERS}\n")
+    [route] = shown(member, "cluster.routes")
+    assert "a.example" in route
+
+
+def test_a_misspelt_scheme_is_named(env):
+    warnings = ocis_node(env, GANNET_HUB="tls://a.example,tsl://b.example").run("server", "-t").stderr
+    assert re.findall(r"url number (\d) has an unknown scheme", warnings) == ["2"]
+
+
+@pytest.mark.parametrize(
+    "hub",
+    ['"a.example,b.example"', "a.example;b.example", "a.example (old)", "a.example -- old", "a// old", "a,;tls://old"],
+)
 def test_a_hub_with_quotes_or_a_remark_is_refused(env, hub):
     result = ocis_node(env, GANNET_HUB=hub).run("server", "-t")
     assert result.returncode == 1 and "GANNET_HUB has a word that is no address" in result.stderr
