@@ -173,13 +173,17 @@ static bool all_encrypted(const json_t *nodes)
 /* Explains a sync time that users notice, also below the threshold of `disk_slow`. */
 static void print_syncs(const json_t *nodes)
 {
-    char text[512];
+    char text[800];
+    const char *slowest = "";
     double sync_ms = 0;
     double deferred_s = 0;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         double ms = json_number_value(json_object_get(node, "sync_ns")) / 1e6;
-        if (ms > sync_ms) sync_ms = ms;
+        if (ms > sync_ms) {
+            sync_ms = ms;
+            slowest = text_in(node, "name");
+        }
         deferred_s += json_number_value(json_object_get(node, "deferred_sync_ns")) / 1e9;
     }
     if (deferred_s != 0) {
@@ -191,8 +195,8 @@ static void print_syncs(const json_t *nodes)
         (void)snprintf(text, sizeof text,
                        "A sync takes %.0f ms, and ocis waits for one with each event and cache "
                        "entry. At that pace, renaming a folder of 200 files takes %.0f s. Move the "
-                       "store to an SSD%s.",
-                       sync_ms, sync_ms * RENAME_WRITES / 1e3,
+                       "store of %s to an SSD%s.",
+                       sync_ms, sync_ms * RENAME_WRITES / 1e3, slowest,
                        json_array_size(nodes) != 1
                            ? ""
                            : ", or set jetstream.deferred_sync (GANNET_DEFERRED_SYNC) and accept "
@@ -225,6 +229,8 @@ static void print_text(const json_t *status, const json_t *findings)
     bool stopped = json_object_get(status, "scope") != NULL;
     printf("%s", stopped ? ". " : ", as seen from ");
     print_member(status, stopped ? "scope" : "server_name", ".\n");
+    if (json_object_get(status, "front") != NULL)
+        printf("This is a front, so its cluster was not examined. Run doctor on a node too.\n");
     print_syncs(json_object_get(status, "nodes"));
 }
 

@@ -92,7 +92,8 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
         findings_add(f, CONDITION_APPLY_STALLED, "Apply stands still on %s.", name);
     }
     if (figures[VITAL_DISK_FULL] != 0) {
-        findings_add(f, CONDITION_DISK_FULL, "%s refuses publishes; it has %s free.", name,
+        findings_add(f, CONDITION_DISK_FULL, "%s refuses publishes%s; it has %s free.", name,
+                     disk_fills(total, left) ? "" : ", because most voters lack space",
                      size_text(left).at);
     } else if (disk_fills(total, left)) {
         findings_add(f, CONDITION_DISK_FILLING, "%s has %s of %s free.", name, size_text(left).at,

@@ -5,15 +5,14 @@
 #include <stdio.h>
 
 #include "broker/js/api/js_info.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/push.h"
 #include "broker/js/consumer/redeliver.h"
 #include "broker/monitor/status/standstill.h"
 #include "store/state/stream/dead_letters.h"
 
 #define UNATTENDED_MESSAGES 10 /* So many don't wait just because they arrived a moment ago. */
-#define DELIVERIES_MAX 10
 #define OLDEST_MESSAGES 32 /* Of each consumer, a survey looks at so many unacknowledged ones. */
-#define LOSS_NS (15 * 60 * (int64_t)NS_PER_S)
 
 /* Arguments for "%.*s". */
 #define SHOWN(text) (int)(text).bytes, (text).at
@@ -31,11 +30,14 @@ static uint64_t since(const struct checks_moment *at, int64_t then_ns)
 }
 
 /* A waiting pull request would be served at once, so silence means that there is none. That also
- * holds on a follower, which doesn't know the requests of other nodes' clients. */
+ * holds on a follower, which doesn't know the requests of other nodes' clients. Two settings
+ * let requests wait: an overflow group, and the original pace after the first message. */
 static bool has_subscriber(const struct consumer *c)
 {
     if (c->config.deliver_subject.bytes != 0) return push_bound(c->engine);
-    return c->config.replay_policy == REPLAY_ORIGINAL || js_info_waiting(c) != 0;
+    if (c->config.replay_policy == REPLAY_ORIGINAL && c->delivered.cseq != 0) return true;
+    if (c->config.priority_policy == PRIORITY_OVERFLOW && !engine_decides(c->engine)) return true;
+    return js_info_waiting(c) != 0;
 }
 
 /* Returns for how long the redelivery of the oldest unacknowledged message has been due. */
@@ -100,6 +102,10 @@ check_progress(struct findings *f, const struct consumer *c, const struct checks
 static struct consumer_pending most_delivered(const struct consumer *c)
 {
     struct consumer_pending most = {0}, p = {0};
+    stream_seq repeated = c->counted.repeated;
+    if (repeated != 0 && pending_fetch(&c->pending, repeated) &&
+        pending_find(&c->pending, repeated, &p))
+        most = p;
     for (size_t i = 0; i < OLDEST_MESSAGES; i++) {
         stream_seq next = i == 0 ? pending_first(&c->pending, NULL) : p.sseq + 1;
         if (!pending_fetch(&c->pending, next) || !pending_after(&c->pending, next - 1, &p)) break;
@@ -112,7 +118,7 @@ static bool check_repeats(struct findings *f, const struct consumer *c)
 {
     if (c->pending.redelivered == 0) return false;
     struct consumer_pending most = most_delivered(c);
-    if (most.deliveries < DELIVERIES_MAX) return false;
+    if (most.deliveries < CONSUMER_MANY_DELIVERIES) return false;
     findings_add(f, CONDITION_CONSUMER_REPEATS,
                  "%.*s of stream %.*s (account %.*s): message %" PRIu64 " was delivered %" PRIu32
                  " times; %" PRIu64 " messages have come again.",
@@ -123,9 +129,15 @@ static bool check_repeats(struct findings *f, const struct consumer *c)
 
 static bool check_loss(struct findings *f, const struct consumer *c, int64_t now_ns)
 {
-    if (c->given_up.count == 0 || dead_letters_wanted(c) ||
-        now_ns - c->counted.gave_up_ns > LOSS_NS)
-        return false;
+    bool stored = c->given_up.count != 0;
+    int64_t then_ns = stored ? c->counted.gave_up_ns : c->counted.gave_up_removed_ns;
+    if (dead_letters_wanted(c) || now_ns - then_ns > FINDINGS_LOSS_NS) return false;
+    if (!stored) {
+        findings_add(f, CONDITION_CONSUMER_GAVE_UP,
+                     "%.*s of stream %.*s (account %.*s): the stream no longer has those messages.",
+                     SHOWN(c->name), SHOWN(c->stream->config.name), SHOWN(c->stream->account));
+        return true;
+    }
     findings_add(f, CONDITION_CONSUMER_GAVE_UP,
                  "%.*s of stream %.*s (account %.*s): %" PRIu64 " messages, from sequence %" PRIu64
                  " on.",

@@ -6,6 +6,7 @@
 #include "store/base/arena.h"
 #include "store/base/json_out.h"
 
+#define FINDINGS_LOSS_NS (15 * 60 * (int64_t)NS_PER_S) /* A loss is reported for this long. */
 #define FINDINGS_DETAILS_MAX                                                                       \
     5 /* Occurrences of one condition that are described; all are counted. */
 
@@ -49,6 +50,7 @@ enum condition {
     CONDITION_QUARANTINED_DATA,
     CONDITION_SERVICE_LOST,
     CONDITION_COPY_STALLED,
+    CONDITION_COPY_SKIPPED,
     CONDITION_CONSUMER_BLOCKED,
     CONDITION_CONSUMER_REPEATS,
     CONDITION_CONSUMER_GAVE_UP,

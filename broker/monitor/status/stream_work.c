@@ -70,12 +70,23 @@ static void sample_copies(struct stream_work *w, const struct stream *s)
     }
 }
 
+/* Returns true while the consumer's rate limit may still be paying for its last delivery. */
+static bool rate_holds_back(const struct monitor *m, const struct consumer *c, int64_t now_ns)
+{
+    int64_t bits = c->config.rate_limit_bps;
+    int64_t seconds = (now_ns - c->delivered.last_ns) / (int64_t)NS_PER_S;
+    return bits > 0 && seconds <= 8 * (int64_t)m->o->max_payload / bits;
+}
+
 /* Some settings hold messages back on purpose. A redelivery is no progress. */
-static void sample_consumer(struct stream_work *w, const struct consumer *c, int64_t now_ns)
+static void sample_consumer(struct stream_work *w,
+                            const struct monitor *m,
+                            const struct consumer *c,
+                            int64_t now_ns)
 {
     const struct consumer_config *o = &c->config;
     bool held_back = o->pause_until_ns > now_ns || o->replay_policy == REPLAY_ORIGINAL ||
-                     o->rate_limit_bps != 0 || o->priority_policy == PRIORITY_OVERFLOW;
+                     rate_holds_back(m, c, now_ns) || o->priority_policy == PRIORITY_OVERFLOW;
     sample(w, c->id, c->num_pending != 0 && !held_back,
            c->delivered.sseq + (uint64_t)c->ack_floor.last_ns);
 }
@@ -85,7 +96,7 @@ static bool sample_next(struct stream_work *w, struct monitor *m, int64_t now_ns
 {
     const struct consumer *c = w->account == NULL ? NULL : asset_walk_consumer(&w->walk);
     const struct stream *s = w->account == NULL || c != NULL ? NULL : asset_walk_stream(&w->walk);
-    if (c != NULL) sample_consumer(w, c, now_ns);
+    if (c != NULL) sample_consumer(w, m, c, now_ns);
     if (s != NULL) sample_copies(w, s);
     if (c != NULL || s != NULL) return true;
     w->account = monitor_js_account_next(m->o->accounts, w->account);
@@ -107,11 +118,24 @@ void stream_work_sample(struct stream_work *w, struct monitor *m)
     }
 }
 
+static void check_skipped(struct findings *f, const struct stream *s, size_t nth, int64_t now_ns)
+{
+    struct stream_source_info info = stream_source_info(s, nth, NULL);
+    if (info.skipped.count == 0 || now_ns - info.skipped.last_ns > FINDINGS_LOSS_NS) return;
+    findings_add(f, CONDITION_COPY_SKIPPED,
+                 "%.*s (account %.*s) skipped %" PRIu64 " messages of %.*s, the last at sequence "
+                 "%" PRIu64 ".",
+                 SHOWN(s->config.name), SHOWN(s->account), info.skipped.count,
+                 SHOWN(info.config->name), info.skipped.last);
+}
+
 void stream_work_check_copies(const struct stream_work *w,
                               struct findings *f,
-                              const struct stream *s)
+                              const struct stream *s,
+                              int64_t now_ns)
 {
     for (size_t i = 0; s->engine != NULL && i < stream_source_count(s); i++) {
+        check_skipped(f, s, i, now_ns);
         uint64_t ns = still_ns(w, copy_key(s, i));
         if (!standstill_is(PROGRESS_COPY, ns)) continue;
         struct js_info_error error = js_info_source_error(s->engine, i);

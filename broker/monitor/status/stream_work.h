@@ -24,9 +24,10 @@ struct stream_work {
 void stream_work_close(struct stream_work *w);
 /* Samples a bounded number of streams and consumers. Call it every VITALS_SAMPLE_NS. */
 void stream_work_sample(struct stream_work *w, struct monitor *m);
-/* Adds a finding for each mirror or source of the stream that stands still. */
+/* Adds a finding for each mirror or source of the stream that stands still or skips messages. */
 void stream_work_check_copies(const struct stream_work *w,
                               struct findings *f,
-                              const struct stream *s);
+                              const struct stream *s,
+                              int64_t now_ns);
 /* Returns for how long new messages have waited without a first delivery or an ack. */
 uint64_t stream_work_still_ns(const struct stream_work *w, const struct consumer *c);

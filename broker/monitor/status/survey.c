@@ -28,7 +28,7 @@ static void visit_stream(struct survey *s, struct survey_item *item)
     const struct stream *stream = item->stream;
     item->counts = store_stream_totals(stream->store);
     item->unlimited = checks_stream(&s->findings, stream, &item->counts);
-    stream_work_check_copies(s->moment.work, &s->findings, stream);
+    stream_work_check_copies(s->moment.work, &s->findings, stream, s->moment.now_ns);
     s->moment.last_message_ns = item->counts.last_ns;
     s->totals.streams++;
     s->totals.consumers += peer_consumers_total(stream);

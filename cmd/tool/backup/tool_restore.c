@@ -520,8 +520,9 @@ static bool read_words(struct job *j, int argc, char **argv)
     if (j->as != NULL && (j->streams.count != 1 || !fields_name_valid(text_of(j->as))))
         return command_line_refuse(&line, "--as needs one --stream, and a valid name of a stream");
     if (j->replace && j->resume) return command_line_refuse(&line, "give --replace or --resume");
-    return (j->dir != NULL && j->login.url != NULL) ||
-           command_line_refuse(&line, "give --dir and --server");
+    if (j->dir == NULL) return command_line_refuse(&line, "give --dir");
+    return j->login.url != NULL ||
+           command_line_refuse(&line, "give --server, or export GANNET_URL");
 }
 
 int tool_restore(int argc, char **argv)

@@ -631,9 +631,19 @@ bool consumer_appended(struct consumer *c, stream_seq sseq, struct text subject)
 bool consumer_removed_upto(struct consumer *c, stream_seq sseq)
 {
     forget_copies(c, sseq);
-    uint64_t others = pending_remove_upto(&c->given_up, sseq) + pending_remove_upto(&c->held, sseq);
+    uint64_t others = pending_remove_upto(&c->given_up, sseq);
+    if (others != 0) c->counted.gave_up_removed_ns = c->counted.gave_up_ns;
+    others += pending_remove_upto(&c->held, sseq);
     if (others != 0) consumer_move_floor(c);
     return consumer_settle_upto(c, sseq) + others != 0;
+}
+
+static bool settle_removed(struct consumer *c, stream_seq sseq)
+{
+    uint64_t given_up = c->given_up.count;
+    bool settled = consumer_settle(c, sseq);
+    if (c->given_up.count != given_up) c->counted.gave_up_removed_ns = c->counted.gave_up_ns;
+    return settled;
 }
 
 bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject)
@@ -650,7 +660,7 @@ bool consumer_removed(struct consumer *c, stream_seq sseq, struct text subject)
     if (c->latest != NULL) c->latest->written_off = sseq;
     if (open && !counts_off(c)) return false;
     if (open && consumer_matches(c, subject)) c->num_pending--;
-    if (sseq <= c->delivered.sseq) return consumer_settle(c, sseq) || held_drop(c, sseq) || open;
+    if (sseq <= c->delivered.sseq) return settle_removed(c, sseq) || held_drop(c, sseq) || open;
     if (!consumer_needs(c, sseq, subject)) return open;
     if (c->num_pending > 0) c->num_pending--;
     return true;

@@ -14,6 +14,8 @@
 #include "store/state/paged/given_up.h"
 #include "store/state/stream/stream.h"
 
+#define CONSUMER_MANY_DELIVERIES 10 /* Monitoring reports a message that has had this many. */
+
 enum deliver_policy {
     DELIVER_ALL,
     DELIVER_LAST,
@@ -95,6 +97,9 @@ struct consumer {
         uint64_t acks_late;   /* acks of what wasn't pending any more: suppressed */
         uint64_t dead_letters; /* Messages that were moved to the dead-letter subject. */
         int64_t gave_up_ns;    /* The entry time at which a message last reached max_deliver. */
+        int64_t gave_up_removed_ns; /* Its value when the stream last removed such a message. */
+        stream_seq
+            repeated; /* The last message delivered CONSUMER_MANY_DELIVERIES times or more. */
         int dead_refusal;      /* The enum js_error of the last attempt to move one. */
     } counted;
     struct pending pending;  /* The messages that await an ack. */

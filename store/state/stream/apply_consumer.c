@@ -314,6 +314,7 @@ static void deliver_again(struct state *s, struct consumer *c, struct reader lis
         if (!pending_find(&c->pending, seq, &p)) continue; /* acked or removed meanwhile */
         consumer_redeliver(c, &p, s->now_ns);
         c->counted.redelivered += p.deliveries > 1;
+        if (p.deliveries >= CONSUMER_MANY_DELIVERIES) c->counted.repeated = seq;
         add_item(c, seq, p.cseq, p.deliveries);
     }
 }

@@ -207,6 +207,8 @@ static enum copy_outcome copy_check(struct copy *c, const struct store_msg *m, s
     if (apply_publish_sizes(c->apply, c->to, &checked, &ahead) == 0) return COPY_DONE;
     /* Skipping would let the origin drop the only copy: it waits until the limit is raised. */
     if (c->only_copy || !never_fits(c, p)) return COPY_BLOCKED;
+    c->source->skipped = (struct stream_skipped){
+        .count = c->source->skipped.count + 1, .last = m->seq, .last_ns = c->apply->state->now_ns};
     c->apply->result.error = JS_OK;
     return COPY_SKIPPED;
 }

@@ -442,6 +442,7 @@ static bool source_continue(struct source_apply *source, struct source_apply *ol
         source->origin = old[i].origin;
         source->seq = old[i].seq;
         source->active_ns = old[i].active_ns;
+        source->skipped = old[i].skipped;
         source->missed = old[i].missed;
         source->missed_upto = old[i].missed_upto;
         if (source->stream->config.sealed) source_leave(&old[i]);
@@ -588,6 +589,7 @@ stream_source_info(const struct stream *s, size_t i, const struct stream *origin
     const struct source_apply *source = &s->apply->sources[i];
     struct stream_source_info info = {.config = source->config, .active_ns = source->active_ns};
     info.missed = source->missed;
+    info.skipped = source->skipped;
     info.position = source->seq;
     if (origin == NULL) return info;
     bool attached = source->origin == origin->id && !unconfirmed(source);

@@ -34,6 +34,7 @@ struct source_apply {
     struct transform **transforms; /* an entry is NULL for a filter without a destination */
     size_t filter_count, transform_count;
     struct source_history history;
+    struct stream_skipped skipped;
 };
 
 /* The position of a source that an update removed, or that a restore found in a message. */

@@ -106,8 +106,17 @@ struct stream {
     struct stream_apply *apply;
 };
 
+/* The messages that were too large for a mirror or source. Each replica counts them since it
+ * started; they are no part of the state. */
+struct stream_skipped {
+    uint64_t count;
+    stream_seq last; /* The last one's sequence in the origin. */
+    int64_t last_ns; /* The entry time at which it was skipped. */
+};
+
 /* How far what it copies from others has come. */
 struct stream_source_info {
+    struct stream_skipped skipped;
     const struct stream_source *config;
     bool found; /* there is a stream of that name */
     bool attached; /* The origin knows this reader, and keeps messages for it. */

@@ -180,6 +180,13 @@ def test_a_full_disk_is_critical(env):
     assert expect(env, node, "disk_full", "n1 refuses publishes") == 2
 
 
+def test_a_node_with_space_says_that_the_others_lack_it(env):
+    nodes = monitoring.start(monitoring.cluster(env))
+    for node in nodes[1:]:
+        node.faults.set("free_percent", 2)
+    expect(env, nodes[0], "disk_full", "n1 refuses publishes, because most voters lack space")
+
+
 def contents(folder):
     files = (path for path in pathlib.Path(folder).rglob("*") if path.is_file())
     return {path: (path.stat().st_mtime_ns, hashlib.md5(path.read_bytes()).digest()) for path in files}

@@ -4,6 +4,8 @@ import json
 import pathlib
 import signal
 
+import pytest
+
 import leaves
 import monitoring
 from monitoring import doctor, new_node
@@ -43,6 +45,45 @@ def test_copies_that_stand_still_are_named_on_every_node(env):
     client.api("STREAM.DELETE.FAR")
     client.api("STREAM.UPDATE.FULL", {"name": "FULL", "sources": [{"name": "ORDERS"}]})
     eventually(lambda: not stalled(nodes[0]), 20, every=0.2)
+
+
+def test_copies_that_skip_large_messages_are_named_for_a_while(env):
+    node = new_node(env).start()
+    client = node.client()
+    monitoring.stream(client, "ORDERS")
+    for name, config in (
+        ("HEALTHY", {"mirror": {"name": "ORDERS"}}),
+        ("SIZE", {"mirror": {"name": "ORDERS"}, "max_msg_size": 500}),
+        ("BYTES", {"sources": [{"name": "ORDERS"}], "max_bytes": 500, "discard": "new"}),
+    ):
+        assert "error" not in client.api(f"STREAM.CREATE.{name}", {"name": name, **config})
+    for size in (1000, 1000, 1):
+        client.js_pub("ORDERS", b"x" * size)
+    text = "{} (account APP) skipped 2 messages of ORDERS, the last at sequence 2."
+    eventually(lambda: set(details(env, node, "copy_skipped")) == set(map(text.format, ("SIZE", "BYTES"))), 20)
+    node.faults.set("clock_s", 16 * 60)
+    eventually(lambda: not details(env, node, "copy_skipped"), 20, every=0.2)
+
+
+def test_settings_that_hold_messages_back_neither_hide_a_standstill_nor_feign_one(env):
+    nodes = monitoring.start(monitoring.cluster(env))
+    client = nodes[0].client()
+    monitoring.stream(client, "events")
+    monitoring.request_all(client, [("events", b"x" * 100_000)] * 100)
+    client.sub("to.*")
+    monitoring.consumer(client, "events", "spare", priority_policy="overflow", priority_groups=["g"])
+    pull = {"batch": 1, "group": "g", "min_pending": 1000}
+    client.pub("$JS.API.CONSUMER.MSG.NEXT.events.spare", json.dumps(pull).encode(), reply="to.spare")
+    monitoring.consumer(client, "events", "replay", replay_policy="original")
+    push = {"ack_policy": "none", "idle_heartbeat": 60 * 10**9, "flow_control": True}
+    for name, bits in (("slow", 100), ("deaf", 10**9)):
+        client.sub(f"push.{name}")
+        monitoring.consumer(client, "events", name, deliver_subject=f"push.{name}", rate_limit_bps=bits, **push)
+
+    for node in nodes:
+        node.wait_for(lambda found: {"consumer_stalled", "consumer_unattended"} <= found, "both conditions")
+        found = details(env, node, "consumer_stalled") + details(env, node, "consumer_unattended")
+        assert [detail.split()[0] for detail in found] == ["deaf", "replay"]
 
 
 def test_consumers_that_stand_still_below_their_limit_are_named(env):
@@ -117,26 +158,29 @@ def test_a_remote_and_a_front_report_their_last_error(env):
     eventually(lambda: all_report("connection refused"), 20, every=0.2)
     leaves.start(env, "hub", leaves.listens(port, "authorization { user: app, password: right }"))
     eventually(lambda: all_report("Authorization Violation"), 20, every=0.2)
+    assert ["This is a front" in doctor(env.binary, node.url).stdout for node in nodes.values()] == [False, True]
 
 
-def test_a_message_that_comes_again_and_again_names_its_consumer(env):
+@pytest.mark.parametrize("older", [1, 100])
+def test_a_message_that_comes_again_and_again_names_its_consumer(env, older):
     env.only_gannet()
     node = new_node(env).start()
     client = node.client()
     monitoring.stream(client, "events")
     monitoring.consumer(client, "events", "indexer")
-    monitoring.request_all(client, [("events", b"slow"), ("events", b"poison")])
-    assert len(client.fetch("events", "indexer", 1)) == 1
+    monitoring.request_all(client, [("events", b"slow")] * older + [("events", b"poison")])
+    assert len(client.fetch("events", "indexer", older)) == older
     for _ in range(10):
         assert not details(env, node, "consumer_repeats")
         client.request(client.fetch("events", "indexer", 1)[0].reply, b"-NAK")
     [detail] = details(env, node, "consumer_repeats")
-    assert "indexer of stream events" in detail and "message 2 was delivered 10 times" in detail
+    assert "indexer of stream events" in detail and f"message {older + 1} was delivered 10 times" in detail
     client.request(client.fetch("events", "indexer", 1)[0].reply, b"+ACK")
     assert not details(env, node, "consumer_repeats")
 
 
-def test_given_up_messages_are_reported_for_a_while(env):
+@pytest.mark.parametrize("removal", ["PURGE", "MSG.DELETE"])
+def test_given_up_messages_are_reported_for_a_while(env, removal):
     env.only_gannet()
     node = new_node(env).start()
     client = node.client()
@@ -146,6 +190,8 @@ def test_given_up_messages_are_reported_for_a_while(env):
     assert len(client.fetch("events", "indexer", 1)) == 1
     [detail] = eventually(lambda: details(env, node, "consumer_gave_up"), 20, every=0.2)
     assert "indexer of stream events" in detail and "from sequence 1 on" in detail
+    client.api(f"STREAM.{removal}.events", {} if removal == "PURGE" else {"seq": 1, "no_erase": True})
+    assert "no longer has those messages" in details(env, node, "consumer_gave_up")[0]
     node.faults.set("clock_s", 16 * 60)
     eventually(lambda: not details(env, node, "consumer_gave_up"), 20, every=0.2)
 

@@ -83,6 +83,7 @@ def test_doctor_says_what_a_sync_time_means_for_ocis(env):
     node.faults.slow_syncs(20)
     client = node.client()
     eventually(lambda: client.js_pub("s.p") and "renaming a folder" in doctor(node), 30, "the advice", every=0.3)
+    assert f"store of {node.name} to an SSD" in " ".join(doctor(node).split())
     assert "jetstream.deferred_sync" in doctor(node)
 
 

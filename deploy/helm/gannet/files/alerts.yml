@@ -326,6 +326,15 @@ groups:
           summary: "A mirror or source stands still"
           description: "A mirror or source has copied nothing for ten seconds, although messages wait or it has an error. `gannet doctor` and the status page give the details."
           action: "Correct the cause of its last error. Without an error, check the limits of the stream and the link to its origin."
+      - alert: GannetCopySkipped
+        expr: max by (job, namespace) (nats_gannet_condition{condition="copy_skipped"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A mirror or source skipped messages"
+          description: "In the last 15 minutes a mirror or source left out a message that is too large for its stream. `gannet doctor` and the status page give the details."
+          action: "Raise the stream's max_msg_size or max_bytes. To get the skipped messages, create the stream again while the origin has them."
       - alert: GannetConsumerBlocked
         expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_blocked"}) > 0
         for: 10m
@@ -342,7 +351,7 @@ groups:
           severity: warning
         annotations:
           summary: "A consumer repeats messages"
-          description: "One of the consumer's oldest unacknowledged messages has been delivered ten times or more. `gannet doctor` and the status page give the details."
+          description: "One of the consumer's unacknowledged messages has been delivered ten times or more. `gannet doctor` and the status page give the details."
           action: "Check why the application does not acknowledge it. If it is only slow, raise ack_wait. To set such messages aside, use max_deliver and gannet.dead_letter."
       - alert: GannetConsumerGaveUp
         expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_gave_up"}) > 0
