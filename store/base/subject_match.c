@@ -175,7 +175,7 @@ static void many_cut(struct many *m, size_t at)
 /* The next token of each. False: all is decided. */
 static bool many_place(struct many *m)
 {
-    bool undecided = false;
+    bool undecided = false, same_word = m->open_count != 0;
     size_t left = 0;
     for (size_t k = 0; k <= TOKEN_REST; k++)
         memset(m->kinds[k], 0, m->words * sizeof **m->kinds);
@@ -183,7 +183,9 @@ static bool many_place(struct many *m)
         struct each *e = &m->open[i];
         e->token = tokens_next(&e->rest);
         set_put(m, m->kinds[e->token.kind], e->at);
+        same_word = same_word && e->token.kind == TOKEN_WORD && each_order(e, m->open) == 0;
     }
+    if (same_word) return true; /* A word that all subjects share decides no pair. */
     qsort(m->open, m->open_count, sizeof *m->open, each_order);
     for (size_t from = 0, to; from < m->open_count; from = to) {
         size_t wanted = 0;

@@ -229,7 +229,8 @@ static void many_at_once_say_what_pairs_say(void **state)
         for (size_t i = 0; i < count; i++) {
             size_t tokens = 1 + (size_t)(rand_r(&seed) % 4), n = 0;
             /* mostly unlike each other, so that the first pair comes late or never */
-            n += (size_t)snprintf(room[i], sizeof room[i], "%u", (unsigned)rand_r(&seed) % 50000);
+            n += (size_t)snprintf(room[i], sizeof room[i], "%s%u", round % 3 == 0 ? "s.t." : "",
+                                  (unsigned)rand_r(&seed) % 50000);
             for (size_t t = 0; t < tokens; t++)
                 n += (size_t)snprintf(room[i] + n, sizeof room[i] - n, ".%s",
                                       words[(size_t)rand_r(&seed) % wild]);
