@@ -277,9 +277,10 @@ static struct text publish_clean(const struct state *state,
                                  const struct publish_headers *h,
                                  struct writer *w)
 {
+    if (header.bytes == 0) return header;
     size_t skipped = h->line_bytes == 0 ? 0 : h->line_bytes - 1; /* All but the status line's LF. */
     struct text stored = {.at = header.at + skipped, .bytes = header.bytes - skipped};
-    bool letter = header.bytes != 0 && (dead_letters_is(state, stored) || dead_letters_is(state, header));
+    bool letter = dead_letters_is(state, stored) || dead_letters_is(state, header);
     if (h->line_bytes <= 10 && !h->add_rollup && !letter) return header;
     writer_init(w, header.bytes + 32);
     writer_put(w, "NATS/1.0\r\n", 10);
