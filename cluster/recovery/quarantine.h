@@ -8,8 +8,8 @@
  *                       may be added to a cluster, but never form one
  *     removed           mark: the cluster has removed this node; its text says how
  *     refill/           an empty state, while a checkpoint is fetched; or an empty store, while the
- *                       real one is corrupt and no peer has data; or the log that salvage is
- * writing restoring/        a quarantined store or a salvaged log that is being put in place
+ *                       real one is corrupt and no peer has data; or salvage's new log
+ *     restoring/        a quarantined store or a salvaged log that is being put in place
  *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
  * version moved it there, which did so after mere I/O errors, too
  *

@@ -193,6 +193,8 @@ static int take_setting(struct ocis *o,
                     x.required);
     if (excludes_comments(value)) { /* A variable or a block of lines may bring one. */
         const char *text = variable_without_comment(&o->arena, x.text);
+        if (text == NULL && strpbrk(x.text, "#;") != NULL)
+            return fail(o, "%s: %s has only a comment; remove the key", e->place, e->path);
         if (text != NULL) x.text = text;
     }
     const char *suspicion = conf_text_suspicion(e->text, !e->plain);

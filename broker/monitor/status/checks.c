@@ -93,7 +93,7 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
     }
     if (figures[VITAL_DISK_FULL] != 0) {
         findings_add(f, CONDITION_DISK_FULL, "%s refuses publishes%s; it has %s free.", name,
-                     disk_fills(total, left) ? "" : ", because most voters lack space",
+                     disk_fills(total, left) ? "" : ", as a majority is below disk_reserve",
                      size_text(left).at);
     } else if (disk_fills(total, left)) {
         findings_add(f, CONDITION_DISK_FILLING, "%s has %s of %s free.", name, size_text(left).at,

@@ -37,6 +37,9 @@ def test_a_variable_in_yaml_loses_its_comment(env):
     write_yaml(member, "nats.yaml", "gannet:\n  cluster_routes: ${PEERS}\n")
     [route] = shown(member, "cluster.routes")
     assert "a.example" in route
+    member.variables["PEERS"] = "#a.example:6222,old.example:6222"
+    result = member.run("server", "-t")
+    assert result.returncode == 1 and "has only a comment" in result.stderr
 
 
 def test_a_misspelt_scheme_is_named(env):

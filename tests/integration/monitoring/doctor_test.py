@@ -184,7 +184,7 @@ def test_a_node_with_space_says_that_the_others_lack_it(env):
     nodes = monitoring.start(monitoring.cluster(env))
     for node in nodes[1:]:
         node.faults.set("free_percent", 2)
-    expect(env, nodes[0], "disk_full", "n1 refuses publishes, because most voters lack space")
+    expect(env, nodes[0], "disk_full", "n1 refuses publishes, as a majority is below disk_reserve")
 
 
 def contents(folder):
