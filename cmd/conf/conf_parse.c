@@ -189,6 +189,8 @@ bool conf_parse_url(struct arena *a, const struct url *u, struct route_url *out)
 {
     /* For nats-server a slash ends the address, so it would dial a part of such a login. */
     if (u->login.at != NULL && memchr(u->login.at, '/', u->login.bytes) != NULL) return false;
+    /* In a list of addresses, this one was commented out. */
+    if (text_starts(u->scheme, TEXT(";"))) return false;
     out->user = url_decoded(a, u->user);
     out->password = url_decoded(a, u->password);
     if (u->port.at != NULL || out->port == 0)

@@ -64,7 +64,8 @@ static int add_urls(const struct ocis *o, struct conf *c, struct conf_node *remo
     for (char *text; (text = strsep(&rest, ", \t\r\n")) != NULL;) {
         const struct url u = url_split(text_of(text));
         if (text[0] == '\0') continue;
-        if (!is_host(u.host) || !is_host(u.scheme) || text_starts(u.path, TEXT("//")))
+        bool remark = text[0] == ';' || text_starts(u.path, TEXT("//"));
+        if (remark || !is_host(u.host) || !is_host(u.scheme))
             return refuse(c, hub, "has a word that is no address; remove quotes and remarks");
         if (u.scheme.at != NULL) scheme = arena_string(a, u.scheme);
         if (u.login.at != NULL) login = arena_print(a, "%s@", arena_string(a, u.login));

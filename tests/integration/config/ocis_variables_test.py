@@ -42,6 +42,16 @@ def test_a_variable_in_yaml_loses_its_comment(env):
     assert result.returncode == 1 and "has only a comment" in result.stderr
 
 
+@pytest.mark.parametrize(
+    ("name", "old"), [("GANNET_HUB", "u:p@old.example"), ("GANNET_CLUSTER_ROUTES", "nats://old.example:6222")]
+)
+def test_an_address_after_a_semicolon_is_refused(env, name, old):
+    node = ocis_node(env, GANNET_SERVER_NAME="n1", **{name: f"nats://a.example:6222,{old}"})
+    assert node.run("server", "-t").returncode == 0
+    node.variables[name] = f"nats://a.example:6222,;{old}"
+    assert node.run("server", "-t").returncode == 1
+
+
 def test_a_misspelt_scheme_is_named(env):
     warnings = ocis_node(env, GANNET_HUB="tls://a.example,tsl://b.example").run("server", "-t").stderr
     assert re.findall(r"url number (\d) has an unknown scheme", warnings) == ["2"]
