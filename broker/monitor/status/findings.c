@@ -121,7 +121,7 @@ const struct condition_row findings_conditions[CONDITIONS] = {
         "Correct the cause of its last error. Without an error, check the limits of the stream and the link to its origin."},
     [CONDITION_COPY_SKIPPED] = {"copy_skipped", WARNING, "1m", "A mirror or source skipped messages",
         "In the last 15 minutes a mirror or source left out a message that is too large for its stream.",
-        "Raise the stream's max_msg_size or max_bytes. To get the skipped messages, create the stream again while the origin has them."},
+        "Raise the stream's max_msg_size or max_bytes. To get the skipped messages, copy the origin into a new stream while it has them."},
     [CONDITION_CONSUMER_BLOCKED] = {"consumer_blocked", WARNING, "10m", "A consumer is blocked",
         "The consumer has max_ack_pending unacknowledged messages and has acknowledged none for three seconds, so it receives no new ones.",
         "Check why the application does not acknowledge. If it is only slow, raise max_ack_pending."},

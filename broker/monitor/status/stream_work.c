@@ -70,7 +70,7 @@ static void sample_copies(struct stream_work *w, const struct stream *s)
     }
 }
 
-/* Returns true while the consumer's rate limit may still be paying for its last delivery. */
+/* Returns true while the consumer's rate limit can explain the time since its last delivery. */
 static bool rate_holds_back(const struct monitor *m, const struct consumer *c, int64_t now_ns)
 {
     int64_t bits = c->config.rate_limit_bps;

@@ -334,7 +334,7 @@ groups:
         annotations:
           summary: "A mirror or source skipped messages"
           description: "In the last 15 minutes a mirror or source left out a message that is too large for its stream. `gannet doctor` and the status page give the details."
-          action: "Raise the stream's max_msg_size or max_bytes. To get the skipped messages, create the stream again while the origin has them."
+          action: "Raise the stream's max_msg_size or max_bytes. To get the skipped messages, copy the origin into a new stream while it has them."
       - alert: GannetConsumerBlocked
         expr: max by (job, namespace) (nats_gannet_condition{condition="consumer_blocked"}) > 0
         for: 10m
