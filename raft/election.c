@@ -99,11 +99,17 @@ static struct turnout count_voters(const struct group *g)
     return t;
 }
 
+static bool has_entry_of_this_term(const struct group *g)
+{
+    log_index last = core_peek_last(g->raft);
+    return last != 0 && core_peek_term_at(g->raft, last) == core_peek_term(g->raft);
+}
+
 static bool waits(const struct group *g)
 {
     const struct election *e = &g->election;
     uint64_t wait_ns = g->o.voter_wait_ns;
-    return !e->leader_seen && wait_ns != 0 && e->waited_ns < wait_ns + CONNECTED_ONLY_NS;
+    return !e->warm && wait_ns != 0 && e->waited_ns < wait_ns + CONNECTED_ONLY_NS;
 }
 
 static bool tick_reached(const struct election *e, uint64_t ns)
@@ -157,6 +163,7 @@ void election_tick(struct group *g)
     adapt_timeout(g);
     if (guard_leader(g) != 0) {
         e->leader_seen = true;
+        e->warm |= has_entry_of_this_term(g);
         e->rounds = 0;
         return;
     }

@@ -4,7 +4,8 @@
  * time. A round of voting needs a log write on the candidate and another on each voter, so the
  * timer stands still for as long as those may take, and longer after each failed round.
  *
- * A node is *cold* until it has seen a leader since its start. When all nodes are cold, one of them
+ * A node is *cold* from its start until it follows a leader and has an entry of that leader's term,
+ * and so all entries with which that leader was elected. When all nodes are cold, one of them
  * may have been restored from a snapshot, and a plain majority could elect a leader that lacks
  * acknowledged entries. A cold candidate therefore needs the pre-vote of every voter, which only
  * the node with the newest log gets, until group_options.voter_wait_ns has passed. One pre-vote
@@ -19,7 +20,8 @@ struct peer;
 struct election {
     unsigned rounds;      /* Votes that this node has cast since it last knew a leader. */
     uint64_t vote_ns;     /* When its last vote became durable, on the awake clock. */
-    bool leader_seen;     /* False while this node is cold. */
+    bool leader_seen;     /* Since this node's start. */
+    bool warm;            /* False while this node is cold. */
     uint64_t waited_ns;   /* Time for which a cold majority has been connected. */
     struct mono transfer; /* When this node last saw or allowed a leadership transfer. */
 };

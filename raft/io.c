@@ -232,7 +232,7 @@ vote_result_send(struct group *g, struct peer *p, const struct raft_request_vote
     struct rpc m = {.type = RPC_VOTE_RESULT, .term = v->term};
     if (v->pre_vote == raft_tribool_true) m.flags |= RPC_PRE_VOTE;
     if (v->vote_granted) m.flags |= RPC_GRANTED;
-    if (!g->election.leader_seen) m.flags |= RPC_COLD;
+    if (!g->election.warm) m.flags |= RPC_COLD;
     if (v->vote_granted && lease_is_promised(g)) m.flags |= RPC_LEASE;
     guard_preterm(g, &m);
     clock_tell(g, p);

@@ -64,11 +64,11 @@ enum rpc_flag {
     RPC_DISRUPT = 2,
     RPC_GRANTED = 4,
     RPC_YES = 8,
-    RPC_QUIET = 16,      /* only news of the commit index: no answer unless it is refused */
-    RPC_MEMBER = 32,     /* the sender takes itself for a member */
-    RPC_COLD = 64,       /* In a vote result: the sender has seen no leader since its start. */
-    RPC_LEASE = 128,     /* A read answer promises; a vote reports a promise (raft/peers/lease.h). */
-    RPC_STATELESS = 1,   /* In a status: the sender could make no checkpoint. */
+    RPC_QUIET = 16,    /* only news of the commit index: no answer unless it is refused */
+    RPC_MEMBER = 32,   /* the sender takes itself for a member */
+    RPC_COLD = 64,     /* In a vote result: the sender is cold (election.h). */
+    RPC_LEASE = 128,   /* A read answer promises; a vote reports a promise (raft/peers/lease.h). */
+    RPC_STATELESS = 1, /* In a status: the sender could make no checkpoint. */
     RPC_ROLLED_BACK = 1, /* In a status echo: the receiver has lost entries. */
 };
 
