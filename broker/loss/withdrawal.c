@@ -12,6 +12,7 @@
 #define SCAN_MAX 256
 #define IN_FLIGHT_MAX 256
 #define KEPT_VALUE_BYTES_MAX (LIMIT_HEADER_BYTES / 4 * 3 - 512)
+#define REASON_CLOSED "closed"
 #define REASON_SILENT "silent"
 
 struct withdrawal_pass {
@@ -93,6 +94,26 @@ static void send_advisory(const struct withdrawal_change *c, stream_seq seq)
     advisory_close(&a);
 }
 
+/* Returns the request with which a front has reported that the key's owner closed, or NULL. */
+static struct front_request *request_of(const struct withdrawal_change *c)
+{
+    for (size_t i = 0; i < c->pass->request_count; i++) {
+        struct front_request *r = c->pass->requests[i];
+        if (r->epoch->holder == c->process && (r->channel ^ r->epoch->salt) == c->client) return r;
+    }
+    return NULL;
+}
+
+/* Starts another pass, which judges the key of a refused change anew. */
+static void look_again(const struct withdrawal_change *c)
+{
+    if (c->reason != NULL && strcmp(c->reason, REASON_CLOSED) == 0) {
+        withdrawal_closed(c->all, c->pass->account, c->process, c->client, request_of(c));
+    } else {
+        withdrawal_look(c->all, c->pass->account);
+    }
+}
+
 static void change_applied(struct proposal *proposal, const void *result)
 {
     struct withdrawal_change *c = CONTAINER_OF(proposal, struct withdrawal_change, proposal);
@@ -102,8 +123,10 @@ static void change_applied(struct proposal *proposal, const void *result)
         e->withdrawn_keys += c->reason != NULL;
         send_advisory(c, r->seq);
     }
-    if (c->all != NULL && c->races && r->error == JS_STREAM_WRONG_LAST_SEQUENCE)
-        withdrawal_closed(c->all, c->pass->account, c->process, c->client, NULL);
+    /* A publish that waits for a leader for too long finds no stream (entry_void_publishes). */
+    bool voided = r->error == JS_STREAM_NOT_FOUND;
+    bool overtaken = c->races && r->error == JS_STREAM_WRONG_LAST_SEQUENCE;
+    if (c->all != NULL && (voided || overtaken)) look_again(c);
     list_remove(&c->node);
     c->pass->in_flight--;
     pass_settle(c->pass);
@@ -272,7 +295,7 @@ static void visit_key(struct withdrawal_pass *p, struct js_stream *js, const str
         bool back = !silent && withdrawal_owner_is_back(w, &k.owner);
         if (back && !has_expired(p, &k) && is_latest(&k)) put_back(p, &k);
     } else if (closed || silent) {
-        if (is_latest(&k)) withdraw(p, &k, closed ? "closed" : REASON_SILENT);
+        if (is_latest(&k)) withdraw(p, &k, closed ? REASON_CLOSED : REASON_SILENT);
     } else if (k.put_back && has_expired(p, &k) && is_latest(&k)) {
         withdraw(p, &k, "expired");
     }
