@@ -159,9 +159,13 @@ static void recv_failed(void *ctx, node_id source)
 static void recv_no_room(void *ctx, node_id source, uint64_t bytes)
 {
     struct node_catchup *c = ctx;
-    /* Only for a state that at least two others have. */
-    if (group_checkpoint_delegated(c->group, source))
+    /* Only for a state that at least two others have. A follower's checkpoint proves that, and the
+     * leader asks for one when its own has failed. */
+    if (group_checkpoint_delegated(c->group, source)) {
         node_life_make_room(c->o.life, c->group, bytes);
+    } else {
+        group_checkpoint_failed(c->group, source);
+    }
 }
 
 /* ---- the group's seam ---- */

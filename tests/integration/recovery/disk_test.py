@@ -180,7 +180,6 @@ def more_than_half_full(nodes, _):
             client.js_pub("s.p", os.urandom(1 << 18), 20)
 
     def heals(times):
-        node.start(wait=False)
         eventually(lambda: node.log().count("needs the space") >= times, 60, "that it makes room")
         eventually(lambda: all_current(nodes), 60, "that all are well")
         holds_all(node, acked)
@@ -191,9 +190,18 @@ def more_than_half_full(nodes, _):
     publish_megabytes(node, 170)
     with left_behind(node, others):
         publish_megabytes(others[0], 40)
+    follower, (leader,) = follower_of(others)
+    follower.stop()
+    node.start(wait=False)
+    eventually(lambda: node.log().count("no room for the checkpoint") >= 2, 60, "two offers of the leader's checkpoint")
+    assert "needs the space" not in node.log(), "it deleted its state while only one other node had it"
+    follower.start()
+    eventually(lambda: "a checkpoint at" in follower.log(), 90, "the follower's checkpoint")
+    assert "deleting this node's checkpoint" not in leader.log(), "the leader waited until its own had expired"
     heals(1)  # its state is too old
     node.stop()
     change(CLASSES["meta"][0](node), "delete", None, None)
+    node.start(wait=False)
     heals(2)  # all is set aside
 
 
