@@ -150,6 +150,14 @@ def imports_of(world: World) -> list[tuple[str, str]]:
     return [each for each in found if each[1] in PATTERNS]
 
 
+def maps_for_denied_link(site: Site) -> bool:
+    """Returns whether an account has mappings, and a login of links that may not publish some subject."""
+    return any(
+        "mappings" in site.account(name) and "publish" in site.user(name, "link").get("permissions", {})
+        for name in ACCOUNTS
+    )
+
+
 @feature(
     2,
     at=PLACE,
@@ -202,6 +210,8 @@ def probe(
         mapped = any("mappings" in site.account(name) for site in world.sites.values() for name in ACCOUNTS)
         if readers == "group" and mapped and len(world.sites) > 1:
             return None  # A nats-server sends a mapped message back over its link if a group subscribes there.
+        if at != "hub" and maps_for_denied_link(world.sites["hub"]):
+            return None  # Only Gannet applies a link's deny to the mapped subject too (leaf-nodes.md).
         if readers == "group" and len(set(imports)) < len(imports):
             return None  # Both sides of a link import it, and a group is not one across an import (compatibility.md).
         return dict(got) | {"answered": any(message.data for message in answers.msgs)}
