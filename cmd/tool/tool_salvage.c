@@ -143,8 +143,14 @@ static int new_log(struct salvage_job *j)
     if (rc == 0) rc = write_log(j, dir);
     if (rc == 0 && j->store_rc != 0) rc = quarantine_set_aside(&j->quarantine, "data");
     if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
-    if (rc == 0) rc = quarantine_put_in_place(&j->quarantine, QUARANTINE_REFILL);
     unsigned long long kept = j->at.index + j->rescued.count;
+    unsigned long long seen = j->rescued.seen > kept ? j->rescued.seen : kept;
+    if (rc == 0) {
+        /* A later run or a start may complete this step, and neither knows what was lost. */
+        printf("putting a new log in place: it ends with entry %llu of %llu\n", kept, seen);
+        (void)fflush(stdout);
+        rc = quarantine_put_in_place(&j->quarantine, QUARANTINE_REFILL);
+    }
     if (rc != 0) {
         printf("%s: the log can't be made anew: %s\n", j->quarantine.dir, err_text(rc));
         return rc;
@@ -152,8 +158,7 @@ static int new_log(struct salvage_job *j)
     printf("the log was damaged: it is set aside in %s. Everything up to entry %llu is kept, %zu "
            "entries of it from the log; what came after it, and only that, is lost. The last "
            "readable entry was %llu\n",
-           j->quarantine.dir, kept, j->rescued.count,
-           j->rescued.seen > kept ? (unsigned long long)j->rescued.seen : kept);
+           j->quarantine.dir, kept, j->rescued.count, seen);
     return 0;
 }
 
@@ -304,6 +309,16 @@ static bool cannot_judge(const char *dir, int rc)
     return true;
 }
 
+static bool complete_earlier_run(struct quarantine *q)
+{
+    int rc = quarantine_restore_finish(q);
+    if (!is_failed_call(rc)) return true;
+    printf("%s cannot be examined, or an unfinished salvage cannot be completed: %s. Check the "
+           "disk, and run this again\n",
+           q->dir, err_text(rc));
+    return false;
+}
+
 int tool_salvage(int argc, char **argv)
 {
     static struct salvage_job j;
@@ -323,7 +338,7 @@ int tool_salvage(int argc, char **argv)
     int key_rc = store_key_unlock(&j.keyring, j.env, j.quarantine.dir, j.key_file);
     if (key_rc != 0) return key_rc == E_KEY ? EXIT_KEY : EXIT_USAGE;
     if (tool_salvage_become_owner(j.log_dir) != 0) return EXIT_USAGE;
-    if (cannot_judge(j.quarantine.dir, quarantine_restore_finish(&j.quarantine))) return EXIT_DISK;
+    if (!complete_earlier_run(&j.quarantine)) return EXIT_DISK;
     /* The log may have come into place only now. */
     if (tool_salvage_become_owner(j.log_dir) != 0) return EXIT_USAGE;
     bool any = false;

@@ -87,10 +87,11 @@ def test_a_salvage_that_cannot_write_can_be_repeated(node):
 def test_a_salvage_that_ends_at_any_rename_can_be_repeated(node):
     spoil_log(node)
     without_log = 0
-    for _ in salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS):
+    for done in salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS):
         without_log += not Path(damage.store_dir(node), "log").exists()
         again = node.salvage()
         assert again.returncode == 0, again.stdout
+        assert "it ends with entry" in done.stdout + again.stdout, "neither run said what is kept"
         assert node.start().messages() == 10
         node.kill()
     assert without_log == 1
@@ -101,6 +102,15 @@ def test_a_start_completes_a_salvage_that_has_moved_the_old_log(node):
     faulty = salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS)
     assert any(not Path(damage.store_dir(node), "log").exists() for _ in faulty)
     assert node.start().messages() == 10
+
+
+def test_a_run_that_cannot_complete_an_earlier_one_says_so(node):
+    spoil_log(node)
+    faulty = salvages_with_a_fault(node, "rename", errno.EIO, count=injection.ALWAYS)
+    assert any(not Path(damage.store_dir(node), "log").exists() for _ in faulty)
+    injection.DiskFaults(node).fail("rename", errno.EIO, count=injection.ALWAYS)
+    again = node.salvage()
+    assert again.returncode == 74 and "an unfinished salvage" in again.stdout
 
 
 def test_a_failed_read_does_not_hide_that_other_nodes_have_copies(env):
