@@ -10,8 +10,8 @@
 struct https_get_request {
     const char *url;
     const char *ca_file; /* NULL: the system's authorities. */
-    const char
-        *bearer; /* A token without line ends, or NULL. It goes only to the URL's own server. */
+    /* A token without line ends, or NULL. It goes only to the URL's own server. */
+    const char *bearer;
     size_t body_bytes_max;
 };
 

@@ -48,5 +48,6 @@ NODISCARD int keyring_finish(const struct keyring *k, const char *dir);
 NODISCARD int keyring_export(const struct keyring *k, const char *dir);
 /* Returns true if an entry of the store's folder belongs to the key file. */
 bool keyring_knows(const char *name);
-/* Returns true for a key of only line ends. It opens a store that has it, but no store gets it. */
+/* Returns true for a key of only line ends. Such a key still opens a store that was encrypted with
+ * it, but it is refused for a new store. */
 bool keyring_is_blank(const char *secret);

@@ -98,8 +98,8 @@ struct consumer {
         uint64_t dead_letters; /* Messages that were moved to the dead-letter subject. */
         int64_t gave_up_ns;    /* The entry time at which a message last reached max_deliver. */
         int64_t gave_up_removed_ns; /* Its value when the stream last removed such a message. */
-        stream_seq
-            repeated; /* The last message delivered CONSUMER_MANY_DELIVERIES times or more. */
+        /* The last message delivered CONSUMER_MANY_DELIVERIES times or more. */
+        stream_seq repeated;
         int dead_refusal;      /* The enum js_error of the last attempt to move one. */
     } counted;
     struct pending pending;  /* The messages that await an ack. */
