@@ -11,7 +11,7 @@
 #define BACKOFF_DOUBLINGS_MAX 4U
 #define TICK_NS (CORE_TICK_MS * NS_PER_MS)
 #define WAIT_WARNING_NS (2 * NS_PER_S)
-/* After the wait, the voters that are connected still have to agree for this long. */
+/* Without the wait or after it, the connected voters still have to agree for this long. */
 #define CONNECTED_ONLY_NS (2 * NS_PER_S)
 #define USER_TRANSFER_NS (60 * NS_PER_S)
 
@@ -75,7 +75,7 @@ static bool was_replaced(const struct group *g, const struct core_server *s)
 struct turnout {
     size_t connected; /* Voters, this node included. */
     size_t objectors; /* Connected voters that have not granted the pre-vote. */
-    bool warm_grant;
+    bool warm_grant, cold_grant;
     const char *missing; /* The name of a voter that may still return; NULL if there is none. */
 };
 
@@ -92,6 +92,7 @@ static struct turnout count_voters(const struct group *g)
             t.connected++;
             t.objectors += p->answer == ELECTION_NO_GRANT;
             t.warm_grant |= p->answer == ELECTION_WARM_GRANT;
+            t.cold_grant |= p->answer == ELECTION_COLD_GRANT;
         } else if (!was_replaced(g, &s)) {
             t.missing = group_member_name(g, &s);
         }
@@ -137,19 +138,33 @@ static void count_wait(struct group *g)
     }
 }
 
+/* Returns whether the pre-votes of cold nodes, which may include this one, may count now. */
+static bool cold_votes_count(struct group *g)
+{
+    struct election *e = &g->election;
+    struct turnout t = count_voters(g);
+    if (!e->warm && !t.warm_grant)
+        return t.objectors == 0 && (t.missing == NULL || e->waited_ns >= g->o.voter_wait_ns);
+    if (t.objectors == 0) return true;
+    if (e->objected_ns == 0) e->objected_ns = pace_awake_ns(g);
+    return pace_awake_ns(g) - e->objected_ns >= CONNECTED_ONLY_NS;
+}
+
 void election_receive(struct group *g, struct peer *p, const struct rpc *m)
 {
     bool pre_vote_granted = (m->flags & RPC_PRE_VOTE) != 0 && (m->flags & RPC_GRANTED) != 0;
+    bool cold_grant = (m->flags & RPC_COLD) != 0;
+    bool warm = g->election.warm;
     if ((m->flags & (RPC_LEASE | RPC_PRE_VOTE)) == RPC_LEASE) lease_reported(g);
-    if (!waits(g) || !pre_vote_granted) {
+    if (!pre_vote_granted || g->o.voter_wait_ns == 0 || (!warm && !waits(g))) {
         receive_deliver(g, p, m);
         return;
     }
-    if (m->term != core_peek_term(g->raft) + 1) return;
-    p->answer = (m->flags & RPC_COLD) != 0 ? ELECTION_COLD_GRANT : ELECTION_WARM_GRANT;
-    struct turnout t = count_voters(g);
-    bool complete = t.missing == NULL || g->election.waited_ns >= g->o.voter_wait_ns;
-    if (!t.warm_grant && (!complete || t.objectors != 0)) return;
+    bool current = m->term == core_peek_term(g->raft) + 1;
+    if (current) p->answer = cold_grant ? ELECTION_COLD_GRANT : ELECTION_WARM_GRANT;
+    if (warm && !cold_grant) receive_deliver(g, p, m);
+    bool withheld = !warm || count_voters(g).cold_grant;
+    if (!current || !withheld || !cold_votes_count(g)) return;
     LIST_FOREACH (struct peer, voter, &g->peers, node) {
         if (voter->up && voter->answer != ELECTION_NO_GRANT) receive_deliver(g, voter, m);
     }
@@ -165,6 +180,7 @@ void election_tick(struct group *g)
         e->leader_seen = true;
         e->warm |= has_entry_of_this_term(g);
         e->rounds = 0;
+        e->objected_ns = 0;
         return;
     }
     if (waits(g)) count_wait(g);

@@ -8,8 +8,11 @@
  * and so all entries with which that leader was elected. When all nodes are cold, one of them
  * may have been restored from a snapshot, and a plain majority could elect a leader that lacks
  * acknowledged entries. A cold candidate therefore needs the pre-vote of every voter, which only
- * the node with the newest log gets, until group_options.voter_wait_ns has passed. One pre-vote
- * from a node that is not cold lifts the rule. Thread: loop. */
+ * the node with the newest log gets, until group_options.voter_wait_ns has passed.
+ *
+ * A node that is not cold, as candidate or with its pre-vote, ends the wait for missing voters. It
+ * may be stale, though. So for two seconds a cold node's pre-vote counts only if all connected
+ * voters grant theirs. Thread: loop. */
 #pragma once
 
 #include "raft/peers/rpc.h"
@@ -23,6 +26,7 @@ struct election {
     bool leader_seen;     /* Since this node's start. */
     bool warm;            /* False while this node is cold. */
     uint64_t waited_ns;   /* Time for which a cold majority has been connected. */
+    uint64_t objected_ns; /* The awake time since which cold pre-votes are withheld, or 0. */
     struct mono transfer; /* When this node last saw or allowed a leadership transfer. */
 };
 

@@ -280,6 +280,7 @@ static void node_open(struct raft_world *w, unsigned id, bool bootstrap)
         .state_index = n->corrupt_at,
         .adopt = n->adopt,
         .absent_ns = w->absent_ns,
+        .voter_wait_ns = w->voter_wait_ns,
         .on_leader = on_leader,
         .outdated = w->outdated,
         .ctx = n,
@@ -342,6 +343,7 @@ void raft_world_open(struct raft_world *w, unsigned nodes)
                              .standbys = w->standbys,
                              .late = w->late,
                              .absent_ns = w->absent_ns,
+                             .voter_wait_ns = w->voter_wait_ns,
                              .outdated = w->outdated};
     w->env = env_uv_new();
     list_init(&w->queue);

@@ -71,7 +71,7 @@ struct raft_world {
     struct env_timer later;
     uint64_t delay_ns;         /* of each message */
     uint64_t sent, bytes_sent; /* messages */
-    uint64_t log_bytes_max, cache_bytes, absent_ns;
+    uint64_t log_bytes_max, cache_bytes, absent_ns, voter_wait_ns;
     void (*outdated)(uint8_t *commands, size_t bytes); /* see group_options */
     unsigned standbys;     /* of the nodes, the last ones */
     unsigned disrupts;     /* votes asked for by who was told to stand */
@@ -86,7 +86,7 @@ struct raft_world {
 };
 
 /* A fresh folder and `nodes` members, bootstrapped and started. Kept from what is there:
- * log_bytes_max, cache_bytes, standbys, late, absent_ns, outdated. */
+ * log_bytes_max, cache_bytes, standbys, late, absent_ns, voter_wait_ns, outdated. */
 void raft_world_open(struct raft_world *w, unsigned nodes);
 void raft_world_close(struct raft_world *w);
 /* Opens a node's group from its folder; it must be closed. */
