@@ -10,9 +10,9 @@
 #define TICK_NS (100 * NS_PER_MS)
 #define IDLE_TICK_NS NS_PER_S /* While there is no front. */
 #define REPORT_TICKS 2
-#define REPORT_LASTS_TICKS 10
-#define SETTLE_TICKS 4  /* A new leader has all reports then, and a node a front's departures. */
-#define QUIET_TICKS 10  /* Two keepalives are missing. */
+#define REPORT_LASTS_TICKS (REPORT_TICKS + 10) /* A second after the next one was due. */
+#define SETTLE_TICKS 4                         /* A node has a front's departures then. */
+#define QUIET_TICKS 10                         /* Two keepalives are missing. */
 #define REDIAL_TICKS 10 /* A front that closes its only link has a new one by then. */
 #define RETURN_TICKS 30 /* A verdict on old reports may come so long after a front's return. */
 /* How long evidence counts. Without a link, this node would not hear of a front's return. A closed
@@ -129,16 +129,22 @@ static void note_doubts(struct presence *p)
     arena_free(&arena);
 }
 
-static void send_report(struct presence *p)
+static void put_view(struct writer *frame, const struct presence *p, const struct presence_front *f)
+{
+    writer_u64(frame, f->holder);
+    writer_u8(frame, (uint8_t)own_view(p, f));
+}
+
+/* Reports one front to the leader, or with NULL all of them. */
+static void send_report(struct presence *p, const struct presence_front *only)
 {
     struct engine *e = p->engine;
     const struct presence_front *f;
     if (e->leads || e->leader == 0 || p->fronts.count == 0) return;
     struct writer frame = engine_frames_begin(ENGINE_FRONTS);
-    for (size_t at = 0; (f = map_next(&p->fronts, &at)) != NULL;) {
-        writer_u64(&frame, f->holder);
-        writer_u8(&frame, (uint8_t)own_view(p, f));
-    }
+    if (only != NULL) put_view(&frame, p, only);
+    for (size_t at = 0; only == NULL && (f = map_next(&p->fronts, &at)) != NULL;)
+        put_view(&frame, p, f);
     engine_frames_to_peers(e, e->leader, LEVEL_LOSS, &frame);
 }
 
@@ -188,7 +194,8 @@ static void set_verdict(struct presence *p, struct presence_front *f, enum prese
 static bool judge(struct presence *p, struct presence_front *f)
 {
     enum presence_state seen = all_views(p, f);
-    set_verdict(p, f, p->leading_ticks > SETTLE_TICKS ? seen : PRESENCE_UNKNOWN);
+    /* A new leader lacks the reports to the previous one, so it waits until those have expired. */
+    set_verdict(p, f, p->leading_ticks > REPORT_LASTS_TICKS ? seen : PRESENCE_UNKNOWN);
     uint64_t back = p->tick - f->returned_tick;
     if (f->returned_tick != 0 && back != 0 && back <= RETURN_TICKS && back % SETTLE_TICKS == 0)
         p->returned(p, f->account);
@@ -206,7 +213,7 @@ static void tick(struct env_timer *t)
     p->leading_ticks = leads ? p->leading_ticks + 1 : 0;
     note_links(p);
     note_doubts(p);
-    if (p->tick % REPORT_TICKS == 0) send_report(p);
+    if (p->tick % REPORT_TICKS == 0) send_report(p, NULL);
     for (size_t at = 0; (f = map_next(&p->fronts, &at)) != NULL;) {
         if (!judge(p, f)) writer_u64(&forgotten, f->holder);
     }
@@ -225,6 +232,7 @@ void presence_opened(struct presence *p, uint64_t holder, struct account *accoun
     f->heard_tick = f->returned_tick = p->tick;
     f->closed_tick = 0;
     f->doubtful = false;
+    send_report(p, f); /* This may be the only node that hears the front. */
 }
 
 void presence_link_ended(struct presence *p, uint64_t holder, bool by_front)
