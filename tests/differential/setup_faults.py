@@ -204,6 +204,9 @@ def activity(world: World) -> dict[str, float]:
 
 def traffic_ends(world: World) -> None:
     world.close_clients()
+    # At its rate limit, the acks that a closed worker had sent may take a minute more.
+    for name in [name for name in world.settings if name.startswith("slowed ")]:
+        world.edit(name, None)
 
     def lack() -> list[str]:
         before = activity(world)
