@@ -11,6 +11,10 @@
 
 #define SCAN_MAX 256
 #define IN_FLIGHT_MAX 256
+#define FULL_DISK_REST_NS (100 * NS_PER_MS)
+#define FULL_DISK_CLOSED_MAX                                                                       \
+    65536 /* The closed clients of an account that wait for disk space.                            \
+           */
 #define KEPT_VALUE_BYTES_MAX (LIMIT_HEADER_BYTES / 4 * 3 - 512)
 #define REASON_CLOSED "closed"
 #define REASON_SILENT "silent"
@@ -346,10 +350,18 @@ static void step(struct scheduler_task *task, struct list_node *item)
 {
     struct withdrawal_pass *p = CONTAINER_OF(item, struct withdrawal_pass, in_task);
     struct engine *e = p->all->engine;
+    if (e->started && e->disk_full) {
+        /* An open request would keep its front's window from advancing, also for reads. */
+        release_requests(p);
+        store_cursor_close(&p->cursor);
+        scheduler_rest(task, FULL_DISK_REST_NS);
+        scheduler_push(task, item);
+        return;
+    }
     if (map_get_u64(&p->all->waiting, (uintptr_t)p->account) == p)
         (void)map_take_u64(&p->all->waiting, (uintptr_t)p->account);
     const struct stream *s = state_stream_nth(e->o.state, text_of(p->account->name), p->nth);
-    if (s == NULL || !e->started || e->disk_full) {
+    if (s == NULL || !e->started) {
         pass_finish(p);
         return;
     }
@@ -389,8 +401,10 @@ void withdrawal_closed(struct withdrawals *w,
 {
     struct withdrawal_pass *p = next_pass(w, account);
     uint64_t key = client_key(process, client);
+    bool waits = w->engine->disk_full;
+    if (waits && p->closed.count >= FULL_DISK_CLOSED_MAX) return;
     if (map_get_u64(&p->closed, key) == NULL) map_put_u64(&p->closed, key, p);
-    if (request == NULL) return;
+    if (request == NULL || waits) return;
     ARRAY_ROOM(p->requests, p->request_max, p->request_count + 1, 8);
     p->requests[p->request_count++] = front_request_ref(request);
 }

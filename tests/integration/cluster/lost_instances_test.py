@@ -5,11 +5,14 @@ import contextlib
 import json
 import signal
 import socket
+import time
 
 import pytest
 
+import disks
 import fronts
 import natsraw
+import runner
 from servers import WAIT_S, eventually, free_port
 
 SECOND = 10**9
@@ -23,8 +26,14 @@ def make_hub(env):
     env.only_gannet()
     with contextlib.ExitStack() as stack:
 
-        def make(size=1, owned=True, more="", **bucket):
+        def make(size=1, owned=True, more="", small_disk=False, **bucket):
             hub = stack.enter_context(contextlib.closing(fronts.Hub(env, size, more)))
+            if small_disk:
+                disk = disks.SmallDisk(hub.nodes[0].store)
+                if not disk.mounted:
+                    raise runner.Skip("only root can mount a disk")
+                stack.callback(disk.unmount)
+                stack.callback(hub.nodes.kill)
             hub.nodes.start().wait_jetstream()
             config = {"name": BUCKET, "subjects": [PREFIX + ">"], "max_msgs_per_subject": 1, "deny_delete": True}
             config["metadata"] = {"gannet.owned_keys": "true"} if owned else {}
@@ -500,3 +509,23 @@ def test_the_settings_wait_for_the_upgrade_of_all_nodes(env, release):
         node.restart(env.binary)
     eventually(lambda: register(new, "late").close() or look_up(new, "late") == "closed", WAIT_S, every=0.2)
     assert look_up(new, "early") == b"address"
+
+
+def test_withdrawals_and_returns_wait_for_disk_space(make_hub):
+    hub = make_hub(small_disk=True)
+    node = hub.nodes[0]
+    here, there = served(hub, "here", "there")
+    with register(there, "returns") as returning:
+        leaving = register(here, "leaves")
+        there.send_signal(signal.SIGSTOP)
+        wait_key(node, "returns", "silent")
+        disks.fill(node.store, 1 << 20)
+        node.wait_log("Publishes are refused")
+        leaving.close()
+        there.send_signal(signal.SIGCONT)
+        returning.api("INFO")
+        time.sleep(4)  # For three seconds after a front's return, the node looks at its keys anyway.
+        assert (look_up(here, "leaves"), look_up(here, "returns")) == (b"address", "silent")
+        disks.free(node.store)
+        wait_key(node, "leaves", "closed")
+        wait_key(node, "returns", b"address")
