@@ -60,11 +60,13 @@ static void ends(struct sim_env *e)
 }
 
 /* One run in three uses encryption. At every second start a node changes its key, or in half of
- * those runs switches encryption on or off. */
+ * those runs switches encryption on or off. The changes end before a node could have so many
+ * unfinished ones that it refuses another. */
 static struct keyring_secrets secrets_of(struct js_node *n)
 {
     uint64_t seed = n->world->sim->seed;
-    bool first = (n->starts++ + n->number) / 2 % 2 == 0;
+    bool first = (n->starts + n->number) / 2 % 2 == 0;
+    if (n->starts < 2 * (CIPHER_KEYS_MAX - 2)) n->starts++;
     const char *other = seed % 2 == 0 ? JS_OTHER_KEY : NULL;
     if (seed % 3 != 0) return (struct keyring_secrets){0};
     return (struct keyring_secrets){
