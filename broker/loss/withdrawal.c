@@ -287,9 +287,9 @@ static void visit_key(struct withdrawal_pass *p, struct js_stream *js, const str
     struct owned_key k = {.stream = js, .m = m, .written_ns = m->time_ns};
     uint64_t written_ns = 0;
     if (!key_owner_read(m->header, &k.owner)) return;
-    k.put_back = text_to_u64(header_find(m->header, KEY_OWNER_WRITTEN), &written_ns) &&
-                 written_ns <= (uint64_t)m->time_ns;
-    if (k.put_back) k.written_ns = (int64_t)written_ns;
+    k.put_back = text_to_u64(header_find(m->header, KEY_OWNER_WRITTEN), &written_ns);
+    /* The original put has the later time if a leader has set the log's time back. */
+    if (k.put_back && written_ns < (uint64_t)m->time_ns) k.written_ns = (int64_t)written_ns;
     bool closed = map_get_u64(&p->closed, client_key(k.owner.process, k.owner.client)) != NULL;
     bool silent = map_get_u64(&w->engine->silent, k.owner.process) != NULL;
     k.withdrawn = header_find(m->header, KEY_OWNER_WITHDRAWN).bytes != 0;
