@@ -27,6 +27,8 @@ static struct sim_front {
     struct leaf_remote_options remote;
     uint64_t blocked_until_ns[JS_NODES + 1];
 } fronts[FRONT_COUNT];
+/* No front pauses before then, because the first dials of its clients would time out. */
+static uint64_t connected_ns;
 
 static void configure_hub(struct js_node *n)
 {
@@ -94,7 +96,8 @@ static void disturb(struct sim_front *f, unsigned per_mille)
     sim_trace(s, "front %s and node %u: fault %u for %u ms", f->name, node, (unsigned)kind,
               (unsigned)(ns / NS_PER_MS));
     if (kind == 0) {
-        if (f->env->paused_until_ns < s->now_ns) f->env->paused_until_ns = s->now_ns + ns;
+        if (f->env->paused_until_ns < s->now_ns && connected_ns < s->now_ns)
+            f->env->paused_until_ns = s->now_ns + ns;
     } else if (kind <= 3) {
         sim_net_break(w->net, f->machine, node);
     } else {
@@ -137,6 +140,7 @@ void sim_front_run(struct sim *s, unsigned nodes)
     }
     if (!sim_env_call(w->client_env, sim_front_channels_start, w)) sim_fail(s, "the clients died");
     if (!sim_env_call(w->client_env, sim_front_owners_start, w)) sim_fail(s, "the clients died");
+    connected_ns = s->now_ns + 20 * NS_PER_MS;
     const struct fault_target target = sim_js_fault_target(w);
     unsigned per_mille = (unsigned)sim_log_uniform(s, 20, 300);
     for (uint64_t end_ns = s->now_ns + sim_faults_start(s, &target); s->now_ns < end_ns;)
