@@ -145,9 +145,11 @@ void fast_end_all(struct js_stream *js)
     }
 }
 
+/* A front's requests wait for a leader without a time limit; fast_done starts the timer again. */
 static void fast_timer(struct wheel_entry *w)
 {
-    fast_end(CONTAINER_OF(w, struct fast, timer));
+    struct fast *b = CONTAINER_OF(w, struct fast, timer);
+    if (!b->in_flight || b->each[0].request == NULL) fast_end(b);
 }
 
 static void fast_cut(struct front_tie *tie)
@@ -334,6 +336,8 @@ static void fast_done(struct proposal *p, const void *result)
         fast_free(b);
         return;
     }
+    if (b->each[0].request != NULL)
+        wheel_start_in(b->stream->engine->wheel, &b->timer, FAST_TIMEOUT_NS);
     if (r->count != 0) {
         b->stored = b->each[r->count - 1].seq;
         b->repeated = r->duplicate && !b->gap_ok && b->commit == 1;
