@@ -72,10 +72,11 @@ static bool on_has_credit(struct front_epoch *epoch, struct text subject, struct
     return front_channels_have_room(&h->channels, subject, queue, true);
 }
 
-/* Returns whether all that the front has lost in earlier epochs is taken back in the log. */
+/* Returns whether all deliveries that the front has not got are taken back in the log. */
 static bool recall_is_settled(const struct hub_link *h)
 {
     if (h->state != HUB_OPEN || list_linked(&h->in_starting)) return false;
+    if (!recall_returned(h->hub->engine, h->epoch)) return false;
     return (h->epoch->exact && !h->recall.proposed) ||
            h->hub->beat >= h->opened_beat + SETTLE_BEATS;
 }

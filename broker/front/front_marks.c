@@ -60,13 +60,18 @@ void front_marks_send(struct front_marks *m, struct leaf_link *link)
 {
     struct writer w = {0};
     CHECK(m->by_consumer.count <= FRONT_MARKS);
-    m->frozen = true;
+    front_marks_freeze(m);
     LIST_FOREACH (const struct mark, mark, &m->by_age, node) {
         writer_varint(&w, mark->consumer);
         writer_varint(&w, mark->cseq);
     }
     if (w.bytes != 0) leaf_send_extension(link, TEXT("MARKS"), writer_all(&w));
     writer_free(&w);
+}
+
+void front_marks_freeze(struct front_marks *m)
+{
+    m->frozen = true;
 }
 
 void front_marks_thaw(struct front_marks *m)

@@ -17,15 +17,16 @@ bool front_marks_parse(struct text subject, struct front_delivery *out);
 struct front_marks {
     struct map by_consumer;
     struct list by_age; /* Beyond FRONT_MARKS, the oldest is forgotten. */
-    bool frozen;        /* The hub has yet to take back what the last epoch has lost. */
+    bool frozen;        /* The hub has yet to take back deliveries that did not arrive. */
 };
 
 void front_marks_init(struct front_marks *m);
 void front_marks_free(struct front_marks *m);
 void front_marks_add(struct front_marks *m, struct front_delivery d);
-/* Sends MARKS. Until front_marks_thaw, the next call sends the same again, since newer deliveries
- * would hide the lost ones. */
+/* Sends MARKS, and freezes them. */
 void front_marks_send(struct front_marks *m, struct leaf_link *link);
+/* Until front_marks_thaw, MARKS stays the same, since newer deliveries would hide lost ones. */
+void front_marks_freeze(struct front_marks *m);
 void front_marks_thaw(struct front_marks *m);
 
 /* The deliveries that one client may have yet to acknowledge. Zeroed at first. */

@@ -305,6 +305,8 @@ static void take_turn(struct front_session *s, struct reader *r)
         s->former[0] = s->used->id;
         s->former_count = 1;
         front_marks_thaw(&s->queue.marks);
+    } else {
+        front_marks_freeze(&s->queue.marks);
     }
     front_queue_turn(&s->queue, s->used->link, r);
     if (!s->queue.served && is_served(s)) front_queue_serve(&s->queue, true);

@@ -64,6 +64,7 @@ struct front_epoch {
     size_t former_count;
     log_index lost_after, recalled_until;
     struct mono began;
+    uint64_t returning; /* The newest batch that takes back a delivery to this front, or 0. */
 };
 
 struct front_request {

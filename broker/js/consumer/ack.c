@@ -15,6 +15,7 @@
 #include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pull.h"
+#include "broker/js/consumer/recall.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
 #include "store/base/duration.h"
@@ -244,6 +245,7 @@ void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, s
             continue;
         back.cseq = items[i].cseq;
         ack_one(jc, back, items[i].sseq, NULL);
+        recall_returning(jc->engine, p.holder);
     }
 }
 

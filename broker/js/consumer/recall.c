@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/js/common/unacked.h"
+#include "raft/propose.h"
 #include "store/base/array.h"
 #include "store/state/paged/pending.h"
 
@@ -102,4 +103,15 @@ void recall_leave(struct engine *e, const struct front_epoch *epoch)
 {
     if (map_get_u64(&e->holders, epoch->holder) == epoch)
         (void)map_take_u64(&e->holders, epoch->holder);
+}
+
+void recall_returning(struct engine *e, uint64_t holder)
+{
+    struct front_epoch *epoch = holder == 0 ? NULL : map_get_u64(&e->holders, holder);
+    if (epoch != NULL) epoch->returning = propose_newest(e->o.group);
+}
+
+bool recall_returned(const struct engine *e, const struct front_epoch *epoch)
+{
+    return epoch->returning == 0 || propose_passed(e->o.group, epoch->returning);
 }

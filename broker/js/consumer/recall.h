@@ -50,6 +50,10 @@ void recall_free(struct recall *r);
 /* Makes this node send the deliveries that name the epoch's holder, or stop sending them. */
 void recall_serve(struct engine *e, struct front_epoch *epoch);
 void recall_leave(struct engine *e, const struct front_epoch *epoch);
+/* Notes that this node has just proposed to take back a delivery that names the holder. */
+void recall_returning(struct engine *e, uint64_t holder);
+/* Returns whether all those proposals are applied. Until then they may be lost with this node. */
+bool recall_returned(const struct engine *e, const struct front_epoch *epoch);
 static inline bool recall_serves(const struct engine *e, uint64_t holder)
 {
     return map_get_u64(&e->holders, holder) != NULL;
