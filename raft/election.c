@@ -183,6 +183,7 @@ void election_tick(struct group *g)
         e->objected_ns = 0;
         return;
     }
+    if (count_voters(g).connected <= core_peek_voters(g->raft) / 2) e->objected_ns = 0;
     if (waits(g)) count_wait(g);
     if (round_is_open(g)) {
         core_peek_timer_restart(g->raft, io_now_ms(g));
