@@ -12,9 +12,8 @@
 #define SCAN_MAX 256
 #define IN_FLIGHT_MAX 256
 #define FULL_DISK_REST_NS (100 * NS_PER_MS)
-#define FULL_DISK_CLOSED_MAX                                                                       \
-    65536 /* The closed clients of an account that wait for disk space.                            \
-           */
+/* The closed clients of an account that may wait for disk space. */
+#define FULL_DISK_CLOSED_MAX 65536
 #define KEPT_VALUE_BYTES_MAX (LIMIT_HEADER_BYTES / 4 * 3 - 512)
 #define REASON_CLOSED "closed"
 #define REASON_SILENT "silent"
@@ -354,6 +353,7 @@ static void step(struct scheduler_task *task, struct list_node *item)
         /* An open request would keep its front's window from advancing, also for reads. */
         release_requests(p);
         store_cursor_close(&p->cursor);
+        p->nth = p->stream = 0; /* Streams may be deleted meanwhile, which moves the others. */
         scheduler_rest(task, FULL_DISK_REST_NS);
         scheduler_push(task, item);
         return;
