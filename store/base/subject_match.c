@@ -250,9 +250,83 @@ many_overlap(const struct text *all, size_t count, size_t fixed, size_t *which, 
     return i < count;
 }
 
+/* ---- groups ----
+ * The bit sets grow with the square of their subjects. So the subjects are first split into groups,
+ * at every place where none in a group has a wildcard. Subjects of different groups differ in a
+ * word and cannot overlap, and most groups end with a single subject. */
+
+struct search {
+    const struct text *all;
+    size_t fixed;         /* As in many_new. */
+    size_t which, before; /* The first pair so far; `which` is SIZE_MAX while there is none. */
+};
+
+/* Keeps the subjects of a group in the caller's order, so that the first pair is found. */
+static int group_order(const void *a, const void *b)
+{
+    const struct each *x = a, *y = b;
+    int order = each_order(x, y);
+    return order != 0 ? order : (x->at > y->at) - (x->at < y->at);
+}
+
+static void group_compare(struct search *s, const struct each *group, size_t count)
+{
+    struct text *subjects = check_alloc(count * sizeof *subjects);
+    size_t fixed = 0, which, before;
+    for (size_t i = 0; i < count; i++) {
+        subjects[i] = s->all[group[i].at];
+        fixed += group[i].at < s->fixed;
+    }
+    bool has_pairs = s->fixed == 0 || (fixed != 0 && fixed != count);
+    if (has_pairs && many_overlap(subjects, count, fixed, &which, &before) &&
+        group[which].at < s->which) {
+        s->which = group[which].at;
+        s->before = group[before].at;
+    }
+    free(subjects);
+}
+
+/* Each level of the recursion has fewer subjects than the one above it. */
+static void group_split(struct search *s, struct each *group, size_t count)
+{
+    for (bool splits = false; !splits;) {
+        size_t kinds[TOKEN_REST + 1] = {0};
+        for (size_t i = 0; i < count; i++) {
+            group[i].token = tokens_next(&group[i].rest);
+            kinds[group[i].token.kind]++;
+            splits = splits || each_order(&group[i], group) != 0;
+        }
+        if (kinds[TOKEN_REST] != 0 || kinds[TOKEN_NONE] == count) {
+            group_compare(s, group, count);
+            return;
+        }
+        splits = splits && kinds[TOKEN_ONE] == 0;
+    }
+    qsort(group, count, sizeof *group, group_order);
+    for (size_t from = 0, to = 0; from < count; from = to) {
+        while (to < count && each_order(&group[from], &group[to]) == 0)
+            to++;
+        if (to - from > 1) group_split(s, group + from, to - from);
+    }
+}
+
+static bool
+groups_overlap(const struct text *all, size_t count, size_t fixed, size_t *which, size_t *before)
+{
+    struct search s = {.all = all, .fixed = fixed, .which = SIZE_MAX};
+    struct each *group = check_alloc(count * sizeof *group);
+    for (size_t i = 0; i < count; i++)
+        group[i] = (struct each){.rest = tokens_of(all[i]), .at = i};
+    group_split(&s, group, count);
+    free(group);
+    *which = s.which;
+    *before = s.before;
+    return s.which != SIZE_MAX;
+}
+
 bool subject_overlap_among(const struct text *all, size_t count, size_t *which, size_t *before)
 {
-    if (count * count > PAIRS_FEW) return many_overlap(all, count, 0, which, before);
+    if (count * count > PAIRS_FEW) return groups_overlap(all, count, 0, which, before);
     for (*which = 0; *which < count; ++*which) {
         for (*before = 0; *before < *which; ++*before) {
             if (subject_overlap(all[*which], all[*before])) return true;
@@ -268,7 +342,7 @@ bool subject_overlap_any(const struct text *a, size_t a_count, const struct text
         struct text *all = check_alloc((a_count + b_count) * sizeof *all);
         memcpy(all, a, a_count * sizeof *all);
         memcpy(all + a_count, b, b_count * sizeof *all);
-        bool found = many_overlap(all, a_count + b_count, a_count, &which, &before);
+        bool found = groups_overlap(all, a_count + b_count, a_count, &which, &before);
         free(all);
         return found;
     }

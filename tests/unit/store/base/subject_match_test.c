@@ -241,6 +241,50 @@ static void many_at_once_say_what_pairs_say(void **state)
     }
 }
 
+/* Subjects of few different tokens are split several times, and end in groups of several. */
+static void groups_say_what_pairs_say(void **state)
+{
+    enum { COUNT = 120, TOKENS = 7 };
+    static char room[COUNT][2 * TOKENS];
+    struct text all[COUNT];
+    unsigned seed = 1;
+    (void)state;
+    for (unsigned round = 0; round < 2000; round++) {
+        for (size_t i = 0; i < COUNT; i++) {
+            size_t tokens = TOKENS - (size_t)(rand_r(&seed) % 3);
+            for (size_t t = 0; t < tokens; t++) {
+                bool wild = (round >> t & 1) != 0 && rand_r(&seed) % 20 == 0;
+                bool rest = t + 1 == tokens && round % 3 == 0;
+                room[i][2 * t] = wild ? "*>"[rest] : "abcdefg"[rand_r(&seed) % 7];
+                room[i][2 * t + 1] = '.';
+            }
+            all[i] = (struct text){.at = room[i], .bytes = 2 * tokens - 1};
+        }
+        check_many(all, COUNT, 20 + (size_t)(rand_r(&seed) % 80));
+    }
+}
+
+/* A bit for each pair of these subjects would take 125 GB. */
+static void subjects_that_differ_in_a_word_need_no_work_for_each_pair(void **state)
+{
+    enum { COUNT = 1000000, BYTES = 16 };
+    char *room = check_alloc(COUNT * BYTES);
+    struct text *all = check_alloc(COUNT * sizeof *all);
+    size_t which, before;
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++) {
+        char *at = room + i * BYTES;
+        snprintf(at, BYTES, "%c.%zu.%zu.>", "ab*"[i % 3], i / 1000, i % 1000);
+        all[i] = text_of(at);
+    }
+    all[COUNT - 1] = all[7];
+    assert_true(subject_overlap_among(all, COUNT, &which, &before));
+    assert_int_equal(which, COUNT - 1);
+    assert_int_equal(before, 7);
+    free(all);
+    free(room);
+}
+
 /* As many and as long as a request holds: pair by pair this took seconds. */
 static void thousands_of_long_subjects_are_compared_at_once(void **state)
 {
@@ -305,6 +349,8 @@ int main(void)
         cmocka_unit_test(subset_means_nothing_of_a_is_outside_b),
         cmocka_unit_test(relations_agree_with_matching_of_every_subject),
         cmocka_unit_test(many_at_once_say_what_pairs_say),
+        cmocka_unit_test(groups_say_what_pairs_say),
+        cmocka_unit_test(subjects_that_differ_in_a_word_need_no_work_for_each_pair),
         cmocka_unit_test(any_of_many_filters_is_found_as_one_by_one),
         cmocka_unit_test(thousands_of_long_subjects_are_compared_at_once),
     };
