@@ -56,9 +56,8 @@ static bool take_until(struct text *rest, struct text mark, struct text *before)
 /* A block that is commented out ("# -----BEGIN ...") is not a block. */
 static bool starts_line(const struct pem_file *f, const char *at)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
     if (at == f->bytes || at[-1] == '\n' || at[-1] == '\r') return true;
-    return at - f->bytes >= 3 && memcmp(at - 3, byte_order_mark, 3) == 0;
+    return at - f->bytes >= 3 && text_skip_byte_order_mark((struct text){at - 3, 3}).bytes == 0;
 }
 
 /* A block without an end line has an empty body, and the scan continues inside it. */

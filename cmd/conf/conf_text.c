@@ -113,7 +113,7 @@ static bool copy_lines(struct text in, struct writer *w, struct conf_text *out)
 {
     const uint8_t *u = (const uint8_t *)in.at;
     bool after_ascii = true;
-    size_t at = in.bytes >= 3 && memcmp(u, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t at = in.bytes - text_skip_byte_order_mark(in).bytes;
     for (; at < in.bytes && u[at] != 0; at++) {
         if (u[at] == '\r' && at + 1 < in.bytes && u[at + 1] == '\n') continue;
         /* Latin-1's no-break space; in UTF-8 this byte never follows ASCII. */

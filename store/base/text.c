@@ -48,6 +48,13 @@ struct text text_trim(struct text t, const char *blanks)
     return t;
 }
 
+struct text text_skip_byte_order_mark(struct text t)
+{
+    const struct text mark = TEXT("\xef\xbb\xbf");
+    if (!text_starts(t, mark)) return t;
+    return (struct text){.at = t.at + mark.bytes, .bytes = t.bytes - mark.bytes};
+}
+
 struct text text_cut(struct text *rest, char separator)
 {
     const char *at = rest->bytes == 0 ? NULL : memchr(rest->at, separator, rest->bytes);

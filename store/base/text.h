@@ -42,6 +42,8 @@ bool text_same_string(const char *a, const char *b);
 
 /* Removes any of these characters from both ends. */
 struct text text_trim(struct text t, const char *blanks);
+/* Removes UTF-8's byte order mark from the start. */
+struct text text_skip_byte_order_mark(struct text t);
 /* Returns the part before the first separator, and leaves the part after it in *rest. Without a
  * separator it returns everything and sets rest->at to NULL. */
 struct text text_cut(struct text *rest, char separator);
