@@ -142,7 +142,7 @@ static void check_keys(struct conf *c, const struct issuer_options *o)
     struct arena scratch = {0};
     const char *why;
     struct text json;
-    struct jws_keys *keys = key_source_read(o, &scratch, &json, &why);
+    struct jws_keys *keys = key_source_read(o, NULL, &scratch, &json, &why);
     if (keys == NULL) conf_value_error(c, NULL, "token_issuers: %s: keys_file: %s", o->issuer, why);
     if (o->keys_url != NULL)
         conf_value_error(c, NULL, "token_issuers: %s: give keys_file or keys_url, not both",

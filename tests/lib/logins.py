@@ -194,6 +194,7 @@ class Issuer(contextlib.AbstractContextManager):
             def do_GET(self) -> None:
                 issuer.requests.append((self.path, self.headers["Authorization"]))
                 issuer.answers.wait(30)
+                time.sleep(issuer.delay_s)
                 body = issuer.pages.get(self.path)
                 if self.path in issuer.redirects:
                     self.send_response(302)
@@ -218,6 +219,7 @@ class Issuer(contextlib.AbstractContextManager):
                 pass
 
         self.redirects: dict[str, str] = {}
+        self.delay_s = 0.0  # The time that each answer takes.
         self.behind_proxy = False  # Whether it refuses HTTP/1.0 and answers in chunks.
         self.authority = certs.Authority(folder)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

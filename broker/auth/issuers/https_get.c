@@ -12,6 +12,7 @@
 
 #define HTTPS_PORT 443
 #define REDIRECTS_MAX 3
+#define ABANDON_CHECK_US 100000
 #define HEAD_BYTES_MAX (64L * 1024)
 
 struct transfer {
@@ -104,10 +105,22 @@ static bool expect_host(SSL *ssl, const char *host)
            SSL_set_tlsext_host_name(ssl, (char *)(uintptr_t)host) == 1;
 }
 
+/* Runs the request until on_answer breaks the loop, the time is over, or it is abandoned. */
+static void await_answer(struct transfer *t)
+{
+    const struct https_get_patience *patience = t->request->patience;
+    const struct timeval step = {.tv_usec = ABANDON_CHECK_US};
+    unsigned steps = patience->seconds * (1000000 / ABANDON_CHECK_US);
+    for (unsigned i = 0; i < steps && !patience->abandoned; i++) {
+        if (event_base_loopexit(t->events, &step) != 0 || event_base_dispatch(t->events) != 0 ||
+            event_base_got_break(t->events))
+            return;
+    }
+}
+
 /* Sets t->status, or else t->failure. */
 static void ask_address(struct transfer *t, const char *address)
 {
-    const struct timeval limit = {.tv_sec = HTTPS_GET_SECONDS};
     SSL *ssl = allocated(SSL_new(t->tls));
     t->failure = NULL;
     t->events = expect_host(ssl, t->host) ? event_base_new() : NULL;
@@ -123,8 +136,8 @@ static void ask_address(struct transfer *t, const char *address)
     evhttp_connection_set_max_headers_size(connection, HEAD_BYTES_MAX);
     evhttp_connection_set_max_body_size(connection, (ev_ssize_t)t->request->body_bytes_max);
     if (evhttp_make_request(connection, request_new(t), EVHTTP_REQ_GET, t->target) == 0 &&
-        t->failure == NULL && event_base_loopexit(t->events, &limit) == 0)
-        (void)event_base_dispatch(t->events);
+        t->failure == NULL)
+        await_answer(t);
     long verified = SSL_get_verify_result(ssl);
     if (verified != X509_V_OK) t->failure = X509_verify_cert_error_string(verified);
     if (t->status == 0 && t->failure == NULL) t->failure = "no answer in time";

@@ -8,18 +8,23 @@
 #include "broker/auth/auth_impl.h"
 #include "broker/auth/auth_wait.h"
 #include "broker/auth/issuers/key_source.h"
-#include "store/base/file.h"
+#include "broker/auth/issuers/saved_keys.h"
 #include "store/base/logger.h"
 
 /* Doctor reports a warning for 15 minutes, so a lasting failure repeats it before then. */
-#define FAILURES_PER_WARNING 20
+#define FAILURES_PER_WARNING 10
+/* The wait for an answer is short until a read has failed, so that a node that starts while the
+ * issuer hangs soon uses its saved keys. From then on it is long enough for a slow issuer. */
+#define FIRST_WAIT_SECONDS 3
+#define LONG_WAIT_SECONDS 15
 
 struct source {
     struct list_node node; /* In auth.key_sources. */
     struct auth *auth;
     struct issuer_options o; /* Without audience and rules; the texts are in `settings`. */
     struct arena settings;
-    const char *dir, *copy; /* The file that keeps fetched keys over a restart; NULL: none. */
+    struct saved_keys saved; /* Its `dir` is NULL if this node saves no keys of this source. */
+    struct https_get_patience patience;
     struct jws_keys *keys;
     struct list logins; /* Of struct auth_retry. */
     struct env_timer refresh;
@@ -29,47 +34,26 @@ struct source {
     struct env_worker *worker;
     struct env_job job;
     /* The worker's results. */
-    struct jws_keys *read; /* If the source has failed: those of the copy, or NULL. */
+    struct jws_keys *read; /* If the source has failed: the saved keys, or NULL. */
     bool good;
     const char *why;
     struct arena scratch;
 };
 
-/* Returns the saved key set, in the scratch arena; an empty text if there is none. */
-static struct text copy_read(struct source *s, const char *path)
-{
-    struct slice saved = {0};
-    struct text json = TEXT("");
-    if (file_read_all(s->auth->env, path, JWS_KEY_SET_BYTES_MAX, &saved) == 0)
-        json = arena_text(&s->scratch, (struct text){(const char *)saved.at, saved.bytes});
-    slice_release(&saved);
-    return json;
-}
-
-/* Deletes an outdated copy that it cannot replace, because that may hold a withdrawn key. */
-static void copy_save(struct source *s, const char *path, struct text json)
-{
-    struct env *env = s->auth->env;
-    const char *temporary = arena_print(&s->scratch, "%s.new", s->copy);
-    if (file_replace(env, s->dir, s->copy, temporary, json) == 0) return;
-    LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot save the keys of issuer %s in %s", s->o.issuer, s->dir);
-    if (!text_equal(copy_read(s, path), json) && env->ops->unlink(env, path) == 0)
-        (void)env->ops->dir_sync(env, s->dir);
-}
-
 static void read_run(struct env_job *job)
 {
     struct source *s = CONTAINER_OF(job, struct source, job);
     struct text json;
-    s->read = key_source_read(&s->o, &s->scratch, &json, &s->why);
+    s->read = key_source_read(&s->o, &s->patience, &s->scratch, &json, &s->why);
     s->good = s->read != NULL;
-    if (s->copy == NULL) return;
-    const char *path = arena_print(&s->scratch, "%s/%s", s->dir, s->copy);
-    if (s->good) {
-        copy_save(s, path, json);
-    } else if (s->keys == NULL) { /* Only now, because the issuer may have withdrawn one of them. */
-        s->read = jws_keys_new(copy_read(s, path));
-    }
+    if (!s->good) s->patience.seconds = LONG_WAIT_SECONDS;
+    if (s->saved.dir == NULL) return;
+    if (s->good && !saved_keys_write(&s->saved, &s->scratch, json))
+        LOG_CODE(WRN, LOG_ISSUER_KEYS, "Cannot save the keys of issuer %s in %s", s->o.issuer,
+                 s->saved.dir);
+    /* Saved keys serve only after a failure, because the issuer may have withdrawn one of them. */
+    if (!s->good && s->keys == NULL)
+        s->read = jws_keys_new(saved_keys_read(&s->saved, &s->scratch));
 }
 
 static void read_done(struct env_job *job)
@@ -132,12 +116,10 @@ static struct source *source_new(struct auth *a, const struct issuer_options *o)
     s->o.keys_url = keep(s, o->keys_url);
     s->o.ca_file = keep(s, o->ca_file);
     s->o.token_file = keep(s, o->token_file);
-    if (o->keys_file == NULL && a->o->jetstream) {
-        uint64_t digest = map_hash(map_hash(0, text_of(o->issuer)), text_of(o->keys_url));
-        s->dir = arena_print(&s->settings, "%s/jetstream/log", a->o->store_dir);
-        s->copy = arena_print(&s->settings, "issuer-%016llx.json",
-                              (unsigned long long)map_hash(digest, text_of(o->ca_file)));
-    }
+    if (o->keys_file == NULL && a->o->jetstream)
+        saved_keys_init(&s->saved, a->env,
+                        arena_print(&s->settings, "%s/jetstream/log", a->o->store_dir), o);
+    s->patience.seconds = FIRST_WAIT_SECONDS;
     s->worker = a->env->ops->worker_new(a->env, "issuer");
     list_init(&s->logins);
     env_timer_init(a->env, &s->refresh, read_start);
@@ -145,9 +127,10 @@ static struct source *source_new(struct auth *a, const struct issuer_options *o)
     return s;
 }
 
-/* Blocks while the worker reads. */
+/* Blocks until the worker has ended its read. */
 static void source_free(struct source *s)
 {
+    s->patience.abandoned = true;
     s->auth->env->ops->worker_free(s->worker);
     env_timer_stop(&s->refresh);
     list_remove(&s->node);

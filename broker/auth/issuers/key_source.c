@@ -2,13 +2,11 @@
 
 #include <errno.h>
 
-#include "broker/auth/issuers/https_get.h"
 #include "store/base/file.h"
-
-#define BYTE_ORDER_MARK TEXT("\xef\xbb\xbf")
 
 struct fetch {
     const struct issuer_options *o;
+    const struct https_get_patience *patience;
     struct arena *arena;
     const char *why; /* NULL until something fails. */
 };
@@ -24,8 +22,10 @@ struct text key_source_token(const char *path, struct arena *a)
 /* Returns the body of the answer, or sets f->why. */
 static struct text download(struct fetch *f, const char *url)
 {
-    struct https_get_request request = {
-        .url = url, .ca_file = f->o->ca_file, .body_bytes_max = JWS_KEY_SET_BYTES_MAX};
+    struct https_get_request request = {.url = url,
+                                        .ca_file = f->o->ca_file,
+                                        .body_bytes_max = JWS_KEY_SET_BYTES_MAX,
+                                        .patience = f->patience};
     struct text body = TEXT("");
     if (f->o->token_file != NULL) {
         struct text token = key_source_token(f->o->token_file, f->arena);
@@ -59,17 +59,16 @@ static struct text read_file(struct fetch *f)
     char *at = arena_alloc(f->arena, JWS_KEY_SET_BYTES_MAX);
     ptrdiff_t got = file_read_external(f->o->keys_file, at, JWS_KEY_SET_BYTES_MAX);
     if (got < 0) f->why = arena_print(f->arena, "%s: %s", f->o->keys_file, strerror(errno));
-    struct text all = {.at = at, .bytes = got < 0 ? 0 : (size_t)got};
-    size_t mark = text_starts(all, BYTE_ORDER_MARK) ? BYTE_ORDER_MARK.bytes : 0;
-    return (struct text){.at = at + mark, .bytes = all.bytes - mark};
+    return text_skip_byte_order_mark((struct text){.at = at, .bytes = got < 0 ? 0 : (size_t)got});
 }
 
 struct jws_keys *key_source_read(const struct issuer_options *o,
+                                 const struct https_get_patience *patience,
                                  struct arena *a,
                                  struct text *json,
                                  const char **why)
 {
-    struct fetch f = {.o = o, .arena = a};
+    struct fetch f = {.o = o, .patience = patience, .arena = a};
     if (o->keys_file != NULL) {
         *json = read_file(&f);
     } else {

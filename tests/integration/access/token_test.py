@@ -178,12 +178,92 @@ def test_a_withdrawn_key_stops_working_also_if_no_key_is_left(env, left):
     assert attempt(node.start(), KEY.token(issuer.url)) != "accepted"
 
 
+def start_with_saved_keys(env, issuer):
+    node = env.server(start=False).configure(config(by_discovery(issuer)) + "\njetstream { store_dir: STORE }")
+    node.variables["GANNET_MAX_FEATURE_LEVEL"] = "5"  # Version 0.3.0 can then open the store.
+    assert attempt(node.start(), KEY.token(issuer.url)) == "accepted"
+    [saved] = Path(node.store).rglob("issuer-*.json")
+    return node, saved
+
+
+def name_in_0_3_0(saved):
+    return saved.with_name(saved.name.rsplit("-", 1)[0] + ".json")
+
+
+def block_saving(saved):
+    Path(f"{name_in_0_3_0(saved)}.new", "in the way").mkdir(parents=True)
+
+
+def test_current_keys_stay_saved_while_they_can_be_neither_replaced_nor_read(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node, saved = start_with_saved_keys(env, issuer)
+        node.stop()
+        block_saving(saved)
+        volume = Path(env.folder, "volume")
+        volume.mkdir()
+        saved.symlink_to(saved.rename(volume / "keys"))
+        absent = volume.rename(Path(env.folder, "absent"))
+        node.start().wait_log("Cannot save the keys")
+        absent.rename(volume)
+    node.stop()
+    assert attempt(node.start(), KEY.token(issuer.url)) == "accepted"
+
+
+def restart_as(node, binary):
+    node.stop()
+    node.binary = binary
+    return node.start()
+
+
+def test_keys_that_0_3_0_saved_outlast_an_upgrade_on_a_disk_that_refuses_writes(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node, saved = start_with_saved_keys(env, issuer)
+        saved.unlink()
+        restart_as(node, env.released("0.3.0"))
+        eventually(name_in_0_3_0(saved).exists)
+        block_saving(saved)
+        restart_as(node, env.binary).wait_log("Cannot save the keys")
+    assert attempt(restart_as(node, env.binary), KEY.token(issuer.url)) == "accepted"
+
+
+def test_a_key_that_was_withdrawn_during_a_return_to_0_3_0_stays_withdrawn(env):
+    second = SigningKey(kid="two")
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node, saved = start_with_saved_keys(env, issuer)
+        issuer.pages["/keys"] = key_set(second)
+        restart_as(node, env.released("0.3.0"))
+        eventually(name_in_0_3_0(saved).exists)
+    for digest in range(20):  # A directory has no fixed order, so the outdated file gets many places.
+        Path(str(saved).rsplit("-", 1)[0] + f"-{digest:016x}.json").write_text(saved.read_text())
+    restart_as(node, env.binary)
+    assert attempt(node, second.token(issuer.url)) == "accepted"
+    assert attempt(node, KEY.token(issuer.url)) != "accepted"
+
+
+def test_an_issuer_gets_more_time_after_a_read_has_failed(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        issuer.delay_s = 4
+        node = start(env, config(f'issuer: "{NAME}", keys_url: "{issuer.url}/keys", ca_file: "{issuer.authority.ca}"'))
+        node.wait_log("no answer in time")
+        node.reload()
+        node.wait_log("Read the keys", 30)
+        assert attempt(node, KEY.token(NAME)) == "accepted"
+
+
+def test_a_stop_abandons_a_request_for_keys(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        issuer.redirects = {"/keys": "/keys"}
+        issuer.delay_s = 2.5
+        node = start(env, config(f'issuer: "{NAME}", keys_url: "{issuer.url}/keys", ca_file: "{issuer.authority.ca}"'))
+        eventually(lambda: issuer.requests)
+        assert node.stop() == 0
+        assert len(issuer.requests) < 4, "the node followed all redirects"
+
+
 def test_a_withdrawn_key_does_not_return_after_a_failed_save(env):
     with Issuer(env.folder + "/issuer", KEY) as issuer:
-        node = start(env, config(by_discovery(issuer)) + "\njetstream { store_dir: STORE }")
-        assert attempt(node, KEY.token(issuer.url)) == "accepted"
-        [saved] = Path(node.store).rglob("issuer-*.json")
-        Path(f"{saved}.new", "in the way").mkdir(parents=True)
+        node, saved = start_with_saved_keys(env, issuer)
+        block_saving(saved)
         issuer.pages["/keys"] = key_set(SigningKey(kid="two"))
         node.reload()
         node.wait_log("Cannot save the keys")
@@ -201,7 +281,7 @@ def test_the_warning_of_an_issuer_that_keeps_failing_is_repeated(env):
             return node.log().count("Cannot read the keys") == 2
 
         eventually(warned_twice, 60)
-        assert len(issuer.requests) > 20
+        assert len(issuer.requests) > 10
 
 
 @pytest.mark.parametrize(("location", "path"), [("new", "/realm/new"), ("?v=2", "/realm/keys?v=2")])
