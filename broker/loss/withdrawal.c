@@ -25,8 +25,8 @@ struct withdrawal_pass {
     struct map closed; /* A set of the clients that have closed, by client_key. */
     struct front_request **requests;
     size_t request_count, request_max;
-    size_t nth;      /* The stream that it is at, in the account's order. */
-    uint32_t stream; /* Its id. */
+    char done[LIMIT_NAME_BYTES + 1]; /* The last stream that it has finished, in name order. */
+    uint32_t stream;                 /* The id of the stream that it is reading. */
     stream_seq next;
     struct store_cursor cursor;
     size_t in_flight;
@@ -353,14 +353,14 @@ static void step(struct scheduler_task *task, struct list_node *item)
         /* An open request would keep its front's window from advancing, also for reads. */
         release_requests(p);
         store_cursor_close(&p->cursor);
-        p->nth = p->stream = 0; /* Streams may be deleted meanwhile, which moves the others. */
         scheduler_rest(task, FULL_DISK_REST_NS);
         scheduler_push(task, item);
         return;
     }
     if (map_get_u64(&p->all->waiting, (uintptr_t)p->account) == p)
         (void)map_take_u64(&p->all->waiting, (uintptr_t)p->account);
-    const struct stream *s = state_stream_nth(e->o.state, text_of(p->account->name), p->nth);
+    const struct stream *s =
+        state_stream_after(e->o.state, text_of(p->account->name), text_of(p->done));
     if (s == NULL || !e->started) {
         pass_finish(p);
         return;
@@ -368,7 +368,9 @@ static void step(struct scheduler_task *task, struct list_node *item)
     if (p->in_flight >= IN_FLIGHT_MAX) {
         scheduler_rest(task, NS_PER_MS);
     } else if (!step_stream(p, s)) {
-        p->nth++;
+        CHECK(s->config.name.bytes < sizeof p->done);
+        memcpy(p->done, s->config.name.at, s->config.name.bytes);
+        p->done[s->config.name.bytes] = '\0';
     }
     scheduler_count(e->o.env, 4);
     scheduler_push(task, item);

@@ -171,6 +171,8 @@ struct consumer *state_consumer_by_id(struct state *s, uint32_t id);
 size_t state_stream_count(const struct state *s, struct text account);
 /* Streams of an account in name order, from 0 on, while none comes or goes. NULL: no more. */
 struct stream *state_stream_nth(struct state *s, struct text account, size_t n);
+/* Returns the account's first stream with a greater name, or NULL. For walks that outlast a call. */
+struct stream *state_stream_after(struct state *s, struct text account, struct text name);
 /* Streams of all accounts, in no useful order, while none comes or goes. *at starts at 0; NULL ends. */
 struct stream *state_stream_each(struct state *s, size_t *at);
 struct state_account_counts {

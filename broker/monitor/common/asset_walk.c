@@ -1,7 +1,7 @@
 /* asset_walk.c - see asset_walk.h. */
 #include "broker/monitor/common/asset_walk.h"
 
-#include "store/base/array.h"
+#include "store/base/check.h"
 
 void asset_walk_init(struct asset_walk *w, struct state *state, const char *account)
 {
@@ -10,13 +10,7 @@ void asset_walk_init(struct asset_walk *w, struct state *state, const char *acco
 
 struct stream *asset_walk_stream(struct asset_walk *w)
 {
-    size_t low = 0;
-    size_t high = state_stream_count(w->state, w->account);
-    struct text name = text_of(w->name);
-    ARRAY_SEARCH(low, high, middle,
-                 text_compare(state_stream_nth(w->state, w->account, middle)->config.name, name) <=
-                     0);
-    struct stream *s = state_stream_nth(w->state, w->account, low);
+    struct stream *s = state_stream_after(w->state, w->account, text_of(w->name));
     w->next_consumer = 0;
     if (s == NULL) return NULL;
     CHECK(s->config.name.bytes < sizeof w->name);

@@ -170,6 +170,15 @@ struct stream *state_stream_nth(struct state *s, struct text account, size_t n)
     return a != NULL && n < a->stream_count ? a->streams[n] : NULL;
 }
 
+struct stream *state_stream_after(struct state *s, struct text account, struct text name)
+{
+    const struct account *a = state_account(s, account);
+    if (a == NULL) return NULL;
+    size_t at = name_place(a, name);
+    at += at < a->stream_count && text_equal(a->streams[at]->config.name, name);
+    return at < a->stream_count ? a->streams[at] : NULL;
+}
+
 struct stream *state_stream_each(struct state *s, size_t *at)
 {
     return map_next(&s->streams, at);

@@ -142,6 +142,22 @@ def test_only_the_keys_that_a_closed_client_wrote_last_are_withdrawn(make_hub, t
     living.close()
 
 
+def test_a_stream_that_is_deleted_meanwhile_interrupts_no_withdrawal(make_hub):
+    node, keys = make_hub().nodes[0], 10000
+    node.api("STREAM.CREATE.A", {"name": "A"})  # It comes before the bucket in name order.
+    owner, admin = node.client(), node.client()
+    for key in range(keys - 1):
+        owner.pub(f"{PREFIX}{key}", b"address")
+    owner.js_pub(PREFIX + "last", b"address", timeout=WAIT_S)
+    withdrawals = admin.sub(f"$JS.EVENT.ADVISORY.KEY.WITHDRAWN.{BUCKET}")
+    admin.unsub(withdrawals, 1)
+    admin.flush()
+    owner.close()
+    withdrawals.next(WAIT_S)
+    admin.api("STREAM.DELETE.A")
+    eventually(lambda: node.api(f"STREAM.INFO.{BUCKET}")["state"]["last_seq"] == 2 * keys, 30, "a marker for each key")
+
+
 def test_a_sidecar_that_closes_a_connection_withdraws_nothing(make_hub):
     node = make_hub().nodes[0]
     with socket.create_connection(("127.0.0.1", node.port), WAIT_S, ("127.0.0.6", 0)) as sidecar:
