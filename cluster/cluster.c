@@ -431,11 +431,7 @@ struct cluster_peer *cluster_partner_next(struct cluster *c, struct cluster_peer
 
 bool cluster_absent(const struct cluster *c, char *out, size_t bytes)
 {
-    const struct route *r = routes_missing(c);
-    if (r != NULL) {
-        snprintf(out, bytes, "The route to %s:%d leads to no running node.", r->host, r->port);
-        return true;
-    }
+    if (routes_describe_missing(c, out, bytes)) return true;
     snprintf(out, bytes, "Fewer than the %zu expected nodes are connected.", c->o.expected_nodes);
     return c->o.expected_nodes != 0 && routes_hide_nodes(c);
 }

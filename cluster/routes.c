@@ -512,11 +512,30 @@ bool routes_identified(const struct cluster *c)
     return cluster_expected(c) != 0 && lists_all;
 }
 
+static bool route_is_missing(const struct route *r)
+{
+    bool up = r->self || (r->peer != NULL && r->peer->pub.up);
+    return !up || route_lookup_pending(r);
+}
+
 const struct route *routes_missing(const struct cluster *c)
 {
     for (struct route *r = configured_next(c, NULL); r != NULL; r = configured_next(c, r)) {
-        bool up = r->self || (r->peer != NULL && r->peer->pub.up);
-        if (!up || route_lookup_pending(r)) return r;
+        if (route_is_missing(r)) return r;
     }
     return NULL;
+}
+
+bool routes_describe_missing(const struct cluster *c, char *out, size_t bytes)
+{
+    size_t used = 0;
+    for (struct route *r = configured_next(c, NULL); r != NULL && used < bytes;
+         r = configured_next(c, r)) {
+        if (!route_is_missing(r)) continue;
+        used += (size_t)snprintf(out + used, bytes - used,
+                                 used == 0 ? "The route to %s:%d leads to no running node."
+                                           : " Nor does the route to %s:%d.",
+                                 r->host, r->port);
+    }
+    return used != 0;
 }

@@ -105,3 +105,5 @@ const struct route *routes_naming(const struct cluster *c, const char *name);
 bool routes_configured(const struct cluster *c, const char *host, int port);
 /* Returns the first route that leads neither to this node nor to a peer that is up; NULL: none. */
 const struct route *routes_missing(const struct cluster *c);
+/* Writes a sentence for each such route, as far as they fit. Returns false if there is none. */
+bool routes_describe_missing(const struct cluster *c, char *out, size_t bytes);

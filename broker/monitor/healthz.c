@@ -93,6 +93,8 @@ static bool check_asset(struct monitor *m, struct monitor_query *q, struct healt
     const char *account = monitor_query_text(q, "account");
     const char *stream = monitor_query_text(q, "stream");
     const char *consumer = monitor_query_text(q, "consumer");
+    if (stream[0] != '\0' && front_figures(m->front).remotes != 0)
+        return unwell(h, 400, "BAD_REQUEST", "a front has no streams: ask a node of its hub");
     if (!js_here(m) || account[0] == '\0') return true;
     struct account *a = accounts_get(m->o->accounts, text_of(account));
     if (a == NULL || !a->jetstream)

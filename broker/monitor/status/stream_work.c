@@ -143,10 +143,11 @@ void stream_work_check_copies(const struct stream_work *w,
         char name[3 * LIMIT_NAME_BYTES + 80];
         char text[300] = "";
         if (error.code != JS_OK) (void)js_errors_text(error.code, error.detail, text, sizeof text);
-        (void)snprintf(name, sizeof name,
-                       "%.*s (account %.*s) copies nothing of %.*s; %" PRIu64 " messages wait",
-                       SHOWN(s->config.name), SHOWN(s->account), SHOWN(info.config->name),
-                       info.lag);
+        /* With an error, a lag of 0 means that the number is unknown. */
+        char lag[48] = "";
+        if (info.lag != 0) (void)snprintf(lag, sizeof lag, "; %" PRIu64 " messages wait", info.lag);
+        (void)snprintf(name, sizeof name, "%.*s (account %.*s) copies nothing of %.*s%s",
+                       SHOWN(s->config.name), SHOWN(s->account), SHOWN(info.config->name), lag);
         standstill_check(f, &(struct progress_report){PROGRESS_COPY, name, ns, text});
     }
 }

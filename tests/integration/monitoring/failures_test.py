@@ -140,11 +140,12 @@ def test_an_error_that_leaves_no_state_is_remembered(env):
 
 def test_a_node_that_the_routes_name_and_that_never_came(env):
     nodes = monitoring.start(monitoring.cluster(env))
-    absent = servers.free_port()
+    absent, second = servers.free_port(), servers.free_port()
     follower = nodes[1]
-    follower.args[follower.args.index("--routes") + 1] += f",nats://127.0.0.1:{absent}"
+    follower.args[follower.args.index("--routes") + 1] += f",nats://127.0.0.1:{absent},nats://127.0.0.1:{second}"
     follower.restart()
-    servers.eventually(lambda: f"127.0.0.1:{absent} leads to no running node" in details(follower, "node_down"), 30)
+    both = f"127.0.0.1:{absent} leads to no running node. Nor does the route to 127.0.0.1:{second}."
+    servers.eventually(lambda: both in details(follower, "node_down"), 30)
 
 
 def test_a_remote_without_a_link(env):

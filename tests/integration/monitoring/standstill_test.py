@@ -41,6 +41,7 @@ def test_copies_that_stand_still_are_named_on_every_node(env):
     assert set(found) == {"FAR", "LATE", "FULL"}
     assert "of MISSING" in found["LATE"] and "stream not found" in found["LATE"]
     assert "no leaf link leads to it" in found["FAR"]
+    assert "messages wait" in found["FULL"] and "messages wait" not in found["LATE"]
     monitoring.stream(client, "MISSING")
     client.api("STREAM.DELETE.FAR")
     client.api("STREAM.UPDATE.FULL", {"name": "FULL", "sources": [{"name": "ORDERS"}]})
@@ -217,6 +218,14 @@ def test_the_probes_of_the_debug_port_obey_their_parameters(env):
     front = ocis_node(env, "front", GANNET_HUB=f"127.0.0.1:{free_port()}").start()
     values = ("false", "true", "maybe")
     assert [front.get(f"/healthz?leaf-remotes-connected={value}").status for value in values] == [200, 500, 400]
+
+
+def test_a_front_refuses_a_probe_for_a_stream(env):
+    env.only_gannet()
+    front = leaves.start(env, "front", leaves.dials(free_port()))
+    answer = front.get("/healthz?account=$G&stream=S")
+    assert answer.status == 400 and "ask a node of its hub" in answer.json()["error"]
+    assert front.get("/healthz?account=$G").status == 200
 
 
 def test_only_the_leader_lists_streams_for_stream_leader_only(env):
