@@ -61,6 +61,15 @@ def test_the_strongest_source_gives_the_whole_login(env, node):
     assert "Authorization" in refused.stderr
 
 
+def test_restore_names_the_argument_that_it_lacks(env):
+    for words, advice in (
+        (("--server", f"nats://127.0.0.1:{servers.free_port()}"), "give --dir\n"),
+        (("--dir", env.folder), "give --server, or export GANNET_URL\n"),
+    ):
+        done = run(env, "restore", *words)
+        assert done.returncode == 1 and advice in done.stderr, done.stderr
+
+
 def test_contexts_of_the_nats_program(env, node):
     bare = f"nats://127.0.0.1:{node.port}"
     save_context(env, "good", select=True, url=bare, user="sys", password="sys")
