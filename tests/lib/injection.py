@@ -36,6 +36,27 @@ class MachineFaults:
         (self.folder / f"{name}.new").replace(self.folder / name)
 
 
+class SkippedTime(MachineFaults):
+    """Also lets a test skip time, so that long timers expire. The node then reads a file for each clock reading."""
+
+    def __init__(self, node: servers.Node) -> None:
+        super().__init__(node)
+        self.node, self.skipped_s = node, 0
+        node.variables["MACHINE_SKIPS_TIME"] = "1"
+
+    def skip(self, seconds: int, steps: int = 1) -> None:
+        """Moves all clocks forward in equal steps. A periodic timer expires only once in a step.
+
+        Requests to the monitoring port wake the event loop after each step.
+        """
+        assert seconds % steps == 0
+        for _ in range(steps):
+            self.skipped_s += seconds // steps
+            self.set("skipped_s", self.skipped_s)
+            for _ in range(2):  # The first answer may precede the timers.
+                self.node.get("/varz")
+
+
 class DiskFaults:
     """The slow and failing calls of tests/chaos/inject.c, on files of the store. It becomes `node.faults`."""
 
