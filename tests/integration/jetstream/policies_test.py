@@ -162,6 +162,33 @@ def test_consumers_obey_their_rules(env):
     assert info(client, "S", "worker")["config"] == own and "gannet.dead_letter" not in own["metadata"]
 
 
+def test_a_reload_makes_a_repeating_message_a_dead_letter_that_can_be_redriven(env):
+    """Follows "Messages are not processed" in emergencies.md."""
+    node = start(env, "")
+    client = node.client()
+    make(client, "main-queue")
+    for name in ("failing", "working"):
+        consumer(client, "main-queue", name)
+    client.js_pub("s.a", b"event")
+    client.double_ack(*client.fetch("main-queue", "working", 1, 10))
+    for _ in range(10):
+        [message] = client.fetch("main-queue", "failing", 1, 10)
+        client.request(message.reply, b"-NAK")
+
+    make(client, "DEAD", ["dead.>"])
+    assert messages(client, "DEAD") == 0
+    change(node, '{ stream: "main-queue", consumer: "*", set { max_deliver: 5, gannet.dead_letter: "dead.main" } }')
+    assert client.fetch("main-queue", "failing", 1, 0.2) == []
+    eventually(lambda: messages(client, "DEAD") == 1, what="the dead letter")
+    assert get(client, 1, "DEAD") == (1, b"event", "dead.main")
+
+    backups.tool(env, "redrive", "DEAD", "--all", "--server", f"nats://127.0.0.1:{node.port}")
+    assert messages(client, "DEAD") == 0
+    for name in ("failing", "working"):
+        got = client.fetch("main-queue", name, 1, 10)
+        assert (sequences(got), got[0].subject, got[0].data) == ([2], "s.a", b"event")
+
+
 def test_a_reload_changes_consumers(env):
     node = start(env, "{ consumer: c, set { max_deliver: 1, ack_wait: 100ms } }")
     client = node.client()

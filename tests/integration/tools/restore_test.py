@@ -40,6 +40,42 @@ def count(client, name):
     return client.api(f"STREAM.INFO.{name}")["state"]["messages"]
 
 
+@pytest.mark.parametrize(
+    ("part", "copied"), [({}, [b"first", b"second"]), ({"opt_start_seq": 2}, [b"second"])], ids=["all", "part"]
+)
+def test_a_stream_restored_beside_gives_its_messages_back_as_a_source(env, folder, part, copied):
+    """Follows "Get messages back after --as" in backup.md."""
+    [node] = backups.start(env, "old")
+    client = login(node)
+    create(client, "S", subjects=["s.*"], duplicate_window=backups.HOUR_NS)
+    add_consumer(client, "S", "worker")
+    client.js_pub("s.first", "first")
+    client.js_pub("s.second", "second")
+    client.js_pub("s.third", "a duplicate", headers={"Nats-Msg-Id": "3"})
+    back_up(env, node, folder)
+    client.api("STREAM.PURGE.S")
+    client.js_pub("s.later", "later")
+    restore(env, node, folder, "--stream", "S", "--as", "OLD")
+    assert (count(client, "OLD"), count(client, "S")) == (3, 1)
+
+    def has_no_lag():
+        [source] = client.api("STREAM.INFO.S")["sources"]
+        return source["lag"] == 0
+
+    live = client.api("STREAM.INFO.S")["config"]
+    update(client, live, sources=[{"name": "OLD", **part}])
+    eventually(has_no_lag, 30, "the end of the source's lag")
+    update(client, live)
+    client.api("STREAM.DELETE.OLD")
+    assert client.api("STREAM.INFO.S")["config"] == live
+    bodies = [b"later", *copied]
+    assert count(client, "S") == len(bodies)
+    got = client.fetch("S", "worker", len(bodies), 10)
+    assert [(natsraw.ack_info(m)["stream_seq"], m.subject, m.data) for m in got] == [
+        (seq, f"s.{body.decode()}", body) for seq, body in enumerate(bodies, start=4)
+    ]
+
+
 @pytest.mark.parametrize("size", [1, 3])
 def test_streams_that_no_create_request_would_be_granted_come_back(env, folder, size):
     [old], new = backups.start(env, "old"), backups.start(env, "new", size)
