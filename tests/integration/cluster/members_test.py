@@ -2,9 +2,11 @@
 import re
 import shutil
 import signal
+import time
 
 import pytest
 
+import injection
 import servers
 from js_helpers import fails
 from natsraw import ApiError, Closed
@@ -287,6 +289,58 @@ def test_a_member_does_not_give_way_to_an_empty_namesake(env):
     env.server(name=nodes[2].name, start=False).join(nodes).start(wait=False)
     nodes[2].wait_log("duplicate server name")
     eventually(lambda: nodes[2].client().js_pub("s.p", "x"), 20, "an ack")
+
+
+def test_an_empty_node_is_refused_until_the_member_of_its_name_is_down(env):
+    env.only_gannet()
+    *others, member = nodes = three(env)
+    member.publish(subject="s.p")
+    empty = env.server(name=member.name, start=False).monitored().join(others).start(wait=False)
+    empty.wait_log("duplicate server name")
+    assert not empty.healthy()
+    assert member.publish(subject="s.p") == 2
+    member.kill()
+    eventually(empty.healthy, 60, "the health of the successor")
+    nodes[0].kill()
+    assert empty.publish(subject="s.p") == 3
+
+
+def test_the_older_of_two_nodes_with_data_and_one_name_exits(env):
+    env.only_gannet()
+    *others, older = three(env)
+    older.publish(subject="s.p")
+    older.stop()
+    newer = joining(env, older.name, others).wait_jetstream()
+    assert newer.messages() == 1
+    newer.stop()
+    older.join([newer]).start(wait=False).wait_log("a newer process of this name has taken its place")
+    assert older.running() and "NAME-IN-USE" not in older.log()
+    newer.start(wait=False)
+    assert older.process.wait(30) == 77
+    assert "NAME-IN-USE" in older.log()
+    assert newer.publish(subject="s.p") == 2
+    assert "NAME-IN-USE" not in newer.log()
+
+
+def test_the_only_member_that_the_routes_never_named_is_removed_after_ten_minutes(env):
+    env.only_gannet()
+    named = env.cluster(2, start=False)
+    for node in named:
+        injection.SkippedTime(node.monitored())
+    named.start().wait_jetstream()
+    unnamed = joining(env, "n3", named).wait_jetstream()
+    eventually(lambda: named.leader().members() == {"n1", "n2", "n3"}, 30, "three members")
+    make(unnamed)
+    unnamed.kill()
+    for node in named:
+        node.wait_peers(1)
+        node.faults.skip(8 * 60)
+    named[0].publish(subject="s.p")
+    time.sleep(2)  # An early removal would happen in this time.
+    assert named.leader().members() == {"n1", "n2", "n3"}
+    for node in named:
+        node.faults.skip(2 * 60)
+    eventually(lambda: named.leader().members() == {"n1", "n2"}, 30, "the removal")
 
 
 def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
