@@ -1,5 +1,6 @@
 """tls_test - TLS of clients, of monitoring and between nodes."""
 import json
+import re
 import signal
 import socket
 import ssl
@@ -12,6 +13,7 @@ import urllib.request
 import pytest
 
 import certs
+import injection
 import natsraw
 import servers
 from configured import MAP, secure, wait_closed
@@ -229,6 +231,18 @@ def test_a_reload_exchanges_the_certificate(env):
     node.send_signal(signal.SIGHUP)
     node.wait_log("Failed to reload server configuration")
     node.client(tls=node.ca.client()).flush()
+
+
+def test_cert_expiry_is_logged_once_a_day_in_the_last_14_days(env):
+    env.only_gannet()
+    node = secure(env)
+    node.ca.make("server", files=node.pair, days=15)
+    injection.SkippedTime(node)
+    node.start()
+    for hours in (12, 13, 11, 11, 2):  # The first warning is due after 25 hours, and the second after 49.
+        node.faults.skip(hours * 3600)
+    node.wait_log("expires in 12 days")
+    assert re.findall(r"expires in (\d+) days.*CERT-EXPIRY", node.log()) == ["13", "12"]
 
 
 def test_files_that_change_are_noticed(env):

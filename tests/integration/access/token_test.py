@@ -2,13 +2,17 @@
 
 import hashlib
 import hmac
+import itertools
 import json
+import select
+import socket
 import time
 from pathlib import Path
 
 import pytest
 
 import certs
+import injection
 from configured import Operator, check, delivered, start, wait_closed
 from logins import ALGORITHMS, Issuer, SigningKey, key_set, outcome
 from servers import eventually
@@ -95,6 +99,13 @@ def test_wrong_tokens_are_refused(env):
         assert token not in node.log()
 
 
+def test_a_token_may_begin_30_seconds_ahead(env):
+    node = start(env, config(from_file(env, KEY)))
+    assert attempt(node, KEY.token(NAME, nbf=int(time.time()) + 30)) == "accepted"
+    assert attempt(node, KEY.token(NAME, nbf=int(time.time()) + 45)) == "refused"
+    assert "not valid yet" in last_login(node)["reason"]
+
+
 def test_the_first_matching_rule_names_the_user(env):
     rules = """{ match: {groups: [admins, root], verified: true}, user: ops }
                { match: {"/kubernetes.io/namespace": prod, sub: "system:serviceaccount:*"}, user: app }
@@ -144,6 +155,32 @@ def test_keys_come_through_a_proxy_that_needs_http_1_1(env):
         url = issuer.url.replace("127.0.0.1", "localhost")
         node = start(env, config(f'issuer: "{NAME}", keys_url: "{url}/keys", ca_file: "{issuer.authority.ca}"'))
         assert attempt(node, KEY.token(NAME)) == "accepted"
+
+
+def test_https_proxy_has_no_effect(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer, socket.create_server(("127.0.0.1", 0)) as proxy:
+        url = f"http://127.0.0.1:{proxy.getsockname()[1]}"
+        node = env.server(start=False).configure(config(by_discovery(issuer)))
+        node.variables |= {"HTTPS_PROXY": url, "https_proxy": url, "NO_PROXY": None, "no_proxy": None}
+        assert attempt(node.start(), KEY.token(issuer.url)) == "accepted"
+        assert not select.select([proxy], [], [], 0)[0], "the node connected to the proxy"
+
+
+def test_the_keys_are_read_again_every_15_minutes(env):
+    with Issuer(env.folder + "/issuer", KEY) as issuer:
+        node = env.server(start=False).configure(config(by_discovery(issuer)))
+        injection.SkippedTime(node)
+        node.start().wait_log("Read the keys")
+        # All keys have one id, because a token with an unknown id causes a read too.
+        for withdrawn, current in itertools.pairwise([KEY, SigningKey(), SigningKey()]):
+            token = withdrawn.token(issuer.url, exp=time.time() + 3600)
+            issuer.pages["/keys"] = key_set(current)
+            node.faults.skip(13 * 60)
+            time.sleep(0.5)  # An early read would happen in this time.
+            assert attempt(node, token) == "accepted"
+            node.faults.skip(2 * 60)
+            eventually(lambda token=token: attempt(node, token) == "refused", 20, "the end of the withdrawn key")
+            assert "wrong signature" in last_login(node)["reason"]
 
 
 def test_redirects_are_followed_and_the_nodes_token_stays_with_its_server(env):

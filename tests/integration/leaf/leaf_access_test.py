@@ -139,6 +139,24 @@ def test_leaf_limit_of_an_account_jwt(env):
     assert first.flush() and not admitted(port, jwt=jwt)
 
 
+@pytest.mark.parametrize("allowed", ["STANDARD", "WEBSOCKET", "LEAFNODE", "LEAFNODE_WS"])
+def test_a_user_jwt_admits_only_its_connection_type(env, allowed):
+    port, web_port, operator, key = servers.free_port(), servers.free_port(), configured.Operator(), nkeys.Key("U")
+    websocket = f"websocket {{ listen: 127.0.0.1:{web_port}, no_tls: true }}"
+    hub = start(env, "hub", listens(port) + operator.config(websocket))
+    jwt = nkeys.user(operator.a, key, bearer_token=True, allowed_connection_types=[allowed])
+    creds = env.file("leaf.creds", nkeys.creds(key, jwt))
+    edge = start(env, "edge", dials(web_port, f'creds: "{creds}"', scheme="ws"))
+    servers.eventually(lambda: leaves.links(hub) or "Authorization Violation" in edge.log(), WAIT_S, "the hub's answer")
+    admits = {
+        "LEAFNODE_WS": bool(leaves.links(hub)),
+        "LEAFNODE": admitted(port, jwt=jwt),
+        "STANDARD": configured.admitted(lambda: hub.client(jwt=jwt)),
+        "WEBSOCKET": configured.admitted(lambda: configured.websocket(web_port, jwt=jwt)),
+    }
+    assert [kind for kind in admits if admits[kind]] == [allowed]
+
+
 def test_a_lower_max_leafnodes_closes_the_newest_links_at_a_reload(env):
     port = servers.free_port()
     config = listens(port) + "accounts { A { users: [{user: a, password: p}], limits { max_leafnodes: %d } } }"
