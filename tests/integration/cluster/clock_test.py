@@ -3,6 +3,8 @@ import datetime
 import pathlib
 import time
 
+import pytest
+
 import archives
 import backups
 import injection
@@ -84,6 +86,38 @@ def test_a_clock_that_is_behind_at_the_start_does_not_set_the_time_back(env):
     c = node.start().wait_jetstream().client()
     publish(c, "S.a")
     assert stamp(c, "S") >= before
+
+
+def test_a_clock_that_is_behind_at_the_start_counts_as_set_back_after_five_minutes(env):
+    env.only_gannet()
+    node = env.server(start=False).monitored()
+    injection.SkippedTime(node)
+    c = node.start().wait_jetstream().client()
+    stream(c, "S")
+    publish(c, "S.a")
+    before = stamp(c, "S")
+    node.stop()
+    node.faults.set("clock_s", -7200)
+    c = node.start().wait_jetstream().client()
+    publish(c, "S.a")
+    node.faults.skip(240)
+    publish(c, "S.a")
+    assert before + 120 <= stamp(c, "S") < before + 240  # The timestamps advance at half speed.
+    node.faults.skip(60)
+    publish(c, "S.a")
+    assert stamp(c, "S") <= time.time() + 300 - 7200
+
+
+@pytest.mark.parametrize(("day", "followed"), [("2024-12-31", False), ("2025-01-01", True)])
+def test_a_clock_that_is_set_back_is_followed_only_from_2025_on(env, day, followed):
+    node = faulty_node(env)
+    c = node.client()
+    stream(c, "S")
+    publish(c, "S.a")
+    before = stamp(c, "S")
+    node.faults.set("clock_s", int(datetime.datetime.fromisoformat(f"{day}T12:00:00+00:00").timestamp() - time.time()))
+    publish(c, "S.a")
+    assert state(c, "S")["last_ts"].startswith(day) if followed else stamp(c, "S") >= before
 
 
 def outage_of_two_hours(env, *args):

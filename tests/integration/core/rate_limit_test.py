@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+import injection
 from js_helpers import SECOND, consumer, info, make, messages, publish, sequences
 from servers import eventually, free_port
 
@@ -99,6 +100,33 @@ def test_jobs_do_not_time_out_while_a_limit_holds_their_acks_up(env, pushed, siz
     assert sequences([again]) == sequences([dropped])
     worker.double_ack(again, 30)
     assert info(admin, "S", "C")["delivered"]["consumer_seq"] == jobs + 1
+
+
+def test_a_limit_delays_a_redelivery_for_at_most_an_hour(env):
+    env.only_gannet()
+    config = CONFIG.format(account="max_payload: -1", user="max_bytes_per_second: 1")
+    node = env.server(start=False).configure(config + 'ping_interval: "24h"')
+    injection.SkippedTime(node)
+    admin, worker = node.start().login("other"), node.login("a")
+    eventually(lambda: make(admin), 30)
+    make(admin, "OTHER", ["other"])
+    publish(admin, "s.job")
+    inbox = worker.sub("work")
+    worker.flush()
+    consumer(admin, "S", "C", ack_wait=300 * SECOND, deliver_subject="work")
+    inbox.next(10)
+    worker.pub("result", BODY * 1000)  # At this limit it takes more than a day.
+    eventually(lambda: node.metric("nats_gannet_account_rate_pauses_total", account="A"))
+
+    def deliveries_after(minutes):
+        for _ in range(minutes):  # Each step is shorter than ack_wait, so that the node can extend it in time.
+            node.faults.skip(60)
+            publish(admin, "other")  # The log has then applied the extension too.
+        return info(admin, "S", "C")["delivered"]["consumer_seq"]
+
+    assert deliveries_after(58) == 1
+    deliveries_after(8)
+    assert sequences([inbox.next(10)]) == [1]
 
 
 @pytest.mark.parametrize("own", ["", "jetstream { store_dir: STORE, domain: edge }"], ids=["front", "leaf"])

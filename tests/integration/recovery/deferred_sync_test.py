@@ -1,6 +1,7 @@
 """With jetstream.deferred_sync a single node acknowledges a write when the kernel has it."""
 
 import os
+import time
 from pathlib import Path
 
 import pytest
@@ -117,6 +118,26 @@ def test_a_stop_leaves_a_synced_log_that_a_release_opens(env, release):
     assert not Path(node.store, "jetstream/log/synced").exists()
     node.args, node.binary = plain, release.binary
     assert node.start().messages() == 5
+
+
+def test_the_routine_flush_comes_every_ten_periods(env):
+    node = env.server("-c", env.file("a.conf", 'jetstream { deferred_sync: "1h" }'), start=False).monitored()
+    injection.SkippedTime(node)
+    replicated.make(node.start(), num_replicas=1)
+    node.faults.skip(10, steps=10)  # The node considers a flush at every tenth expiry of a timer.
+
+    def tables():
+        return set(Path(node.store).rglob("*.sst"))
+
+    for number in range(2):
+        before = tables()
+        publish(node, 1, first=number)
+        node.faults.skip(9 * 3600 + 1800, steps=10)
+        time.sleep(0.5)  # An early flush would happen in this time.
+        assert tables() == before
+        node.faults.skip(1800, steps=10)
+        node.faults.skip(10, steps=10)
+        eventually(lambda before=before: tables() - before, 30, "a flush")
 
 
 def test_a_cluster_refuses_deferred_sync(env):

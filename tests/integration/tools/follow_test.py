@@ -117,6 +117,32 @@ def test_the_tool_leaves_a_node_that_has_no_leader_or_cannot_continue_the_archiv
     assert state(client, "OLD")["messages"] == 1 and follower.listing().count("Any time") == 1
 
 
+@pytest.mark.parametrize(("minutes", "spans"), [(55, 1), (61, 2)])
+def test_a_node_keeps_its_log_for_an_absent_tool_for_an_hour(env, follower, minutes, spans):
+    # Only a node with a cluster port shows its log in /raftz.
+    node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False).monitored().join([])
+    injection.SkippedTime(node)
+    client = login(node.start())
+    client.api("STREAM.CREATE.S", {"name": "S"})
+
+    def first_entry():
+        return node.json("/raftz")["SYS"]["_meta_"]["wal"]["first_seq"]
+
+    follower.start([node])
+    follower.moment()
+    follower.stop()
+    first = first_entry()
+    node.faults.skip(minutes * 60)
+    for _ in range(600):  # A shorter log is not trimmed.
+        client.js_pub("S", b"while the tool is absent")
+    node.faults.skip(10, steps=10)  # The routine flush allows the trimming.
+    eventually(lambda: first_entry() > first, 30, "the trimming of the log")
+    client.api("STREAM.PURGE.S")
+    follower.start([node])
+    eventually(lambda: "purge " in follower.listing() or follower.listing().count("Any time") > 1, 60, every=0.2)
+    assert follower.listing().count("Any time") == spans
+
+
 def test_a_purge_is_undone_beside_the_stream_or_in_its_place(env, follower):
     [node] = backups.start(env, "old")
     client = login(node)

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+import archives
 import backups
 import certs
 import natsraw
@@ -84,6 +85,24 @@ def test_it_follows_new_messages_and_deletions_until_the_cut_over(env, follow):
     assert {name: messages(target, name) for name in names} == {name: messages(client, name) for name in names}
     assert target.fetch("JOBS", "worker", 1)[0].data == b"early 2"
     assert target.js_pub("LOG.next", "x")["seq"] == 8
+
+
+@pytest.mark.parametrize(("gaps", "resumed"), [(1_000_000, True), (1_000_001, False)])
+def test_the_cut_over_copies_a_stream_with_over_a_million_gaps_again(env, follow, gaps, resumed):
+    old, new = source(env), env.server(name="new")
+    client, last = backups.login(old), gaps + 2
+    state = {"messages": 2, "first_seq": 1, "last_seq": last, "consumer_count": 0}
+    entries = archives.entry("state.json", state) + archives.entry("s", b"a", 1) + archives.entry("s", b"z", last)
+    archive = b"\xff\x06\x00\x00S2sTwO" + archives.frame(b"NATSARC1" + entries + archives.END)
+    assert "error" not in archives.restore(client, archive)
+    assert client.api("STREAM.INFO.S")["state"]["num_deleted"] == gaps
+    running = follow(old, new.wait_jetstream())
+    running.send_signal(signal.SIGUSR1)
+    told = running.stdout.read()
+    assert running.wait() == 0, told
+    assert f"S: 2 messages up to {last}" in told
+    assert ("resumed after" in told) == resumed, told
+    assert messages(new.client(), "S") == messages(client, "S")
 
 
 def test_it_resumes_after_the_tool_and_the_target_were_killed(env, follow):
