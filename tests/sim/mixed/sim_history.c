@@ -40,6 +40,7 @@ struct order {
 /* What an order leaves until an operation or the audit must see it. */
 struct delay {
     bool rollups;       /* The removals of all rollups. */
+    bool limit;         /* With `rollups`: also the removals for max_msgs. */
     uint32_t acks_from; /* If not 0: the acks of operation `op` from this position of its list. */
     unsigned op;
 };
@@ -198,20 +199,31 @@ static void keep_for_restored_lists(const struct history *h, struct model *m)
     }
 }
 
+static bool is_rollup(const struct history *h, unsigned index)
+{
+    if (index == h->count) return false;
+    const struct model_op *op = &h->ops[index];
+    return op->rollup != MODEL_NO_ROLLUP && !op->answer.refused && !op->answer.duplicate;
+}
+
 /* Completes the rollups before position `end` of the order that the operation there must see whole:
- * the answer to the rollup, or to a repetition of it, came before the operation was sent. */
-static void
+ * the answer to the rollup, or to a repetition of it, came before the operation was sent. Returns
+ * true if a rollup is unfinished during that operation. */
+static bool
 complete_rollups(const struct history *h, const struct order *o, unsigned end, struct model *m)
 {
+    bool unfinished = is_rollup(h, o->at[end]);
     for (unsigned i = 0; i < end; i++) {
-        if (o->at[i] == h->count) continue;
+        if (!is_rollup(h, o->at[i])) continue;
         const struct model_op *op = &h->ops[o->at[i]];
         bool complete = o->at[end] == h->count;
         for (unsigned other = 0; other < h->count; other++) {
             if (h->ops[other].value == op->value && precedes(h, other, o->at[end])) complete = true;
         }
         if (complete) sim_model_roll_up(m, op);
+        unfinished = unfinished || !complete;
     }
+    return unfinished;
 }
 
 /* Applies the acks at the positions [from, to) of an operation's list. */
@@ -235,7 +247,8 @@ run_order(const struct history *h, const struct order *o, struct delay delay, st
     sim_model_copy(&run->at_end, &h->before);
     for (unsigned i = 0; i < o->count; i++) {
         unsigned index = o->at[i];
-        if (delay.rollups) complete_rollups(h, o, i, &run->at_end);
+        bool unfinished = delay.rollups && complete_rollups(h, o, i, &run->at_end);
+        if (delay.limit) sim_model_let_limit_wait(&run->at_end, unfinished);
         if (half_done != NULL && (index == h->count || precedes(h, delay.op, index))) {
             apply_acks(&run->at_end, half_done, delay.acks_from, half_done->count);
             half_done = NULL;
@@ -510,6 +523,7 @@ static bool lies_between_orders(const struct history *h, struct model *after)
     range.between_orders = true;
     add_orders(&range, h, (struct delay){0}, after, &end);
     add_orders(&range, h, (struct delay){.rollups = true}, after, &end);
+    add_orders(&range, h, (struct delay){.rollups = true, .limit = true}, after, &end);
     if (range.orders == 0) return false;
     if (allows(&range, h, after, &end)) return true;
     /* Each ack of a list is a request of its own, so other operations can come between two. */

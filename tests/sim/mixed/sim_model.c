@@ -112,6 +112,7 @@ static void enforce_limits(struct model_stream *s)
         if (msg->stored && ++newer[msg->key] > per_subject) msg->stored = false;
     }
     if (max_msgs < 0 || s->config->discard_new) return;
+    if (s->limit_waits) max_msgs = 2 * max_msgs + 1; /* The server halves the count. */
     (void)remove_matching(s, (struct model_filter){MODEL_ANY, MODEL_ANY}, UINT32_MAX,
                           (uint32_t)max_msgs);
 }
@@ -386,6 +387,14 @@ bool sim_model_apply(struct model *m, const struct model_op *op, struct model_ou
     sim_model_roll_up(m, op);
     enforce(m, op);
     return true;
+}
+
+void sim_model_let_limit_wait(struct model *m, bool waits)
+{
+    for (struct model_stream *s = m->streams; s < m->streams + m->count; s++) {
+        s->limit_waits = waits;
+        enforce_limits(s);
+    }
 }
 
 /* Origins come before their copies in m->streams, so one pass is enough. */

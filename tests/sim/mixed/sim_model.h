@@ -72,6 +72,7 @@ struct model_consumer {
 struct model_stream {
     const struct model_config *config;
     int64_t limits[MODEL_LIMIT_COUNT]; /* -1 for none. */
+    bool limit_waits;                  /* See sim_model_let_limit_wait. */
     uint32_t last;
     uint32_t copied; /* Its position in its origin. */
     struct model_consumer consumers[MODEL_CONSUMERS];
@@ -159,6 +160,8 @@ bool sim_model_apply(struct model *m, const struct model_op *op, struct model_ou
 /* Does the same, but a rollup leaves the older messages until sim_model_roll_up is called. */
 bool sim_model_begin(struct model *m, const struct model_op *op, struct model_outcome *out);
 void sim_model_roll_up(struct model *m, const struct model_op *op);
+/* While a rollup is unfinished, a stream may hold twice its max_msgs (deploy/docs/limits.md). */
+void sim_model_let_limit_wait(struct model *m, bool waits);
 /* Completes the work that no client waits for: TTLs expire, and mirrors and sources catch up. */
 void sim_model_settle(struct model *m);
 uint32_t sim_model_stored(const struct model_stream *s);
