@@ -34,7 +34,7 @@ static void peer_fenced(void *ctx)
 {
     struct node *n = ctx;
     FATAL(EXIT_FENCED,
-          "A process that started later runs under the name %s, so this one exits. Give every node "
+          "A node with a newer store runs under the name %s, so this one exits. Give every node "
           "its own server_name",
           n->o.broker.server_name);
 }

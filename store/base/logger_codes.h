@@ -101,6 +101,6 @@ LOGGER_CODE(RAFT_STOPPED, "RAFT-STOPPED",
     "Raft cannot continue safely on this node, which exits with status 76.",
     "Keep a copy of the store folder and follow the line's advice.");
 LOGGER_CODE(FENCED, "NAME-IN-USE",
-    "A process that started later has this node's name, and this node exits with status 77.",
+    "A node with a newer store has this node's name, and this node exits with status 77.",
     "Give every node its own `server_name`.");
 /* clang-format on */
