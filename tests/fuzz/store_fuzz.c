@@ -31,7 +31,7 @@ static void try_block(uint8_t *at, size_t bytes)
     struct block_view v;
     if (block_decode((struct text){.at = (const char *)at, .bytes = bytes}, &v) != 0) return;
     uint32_t found = 0;
-    for (stream_seq seq = v.first; seq <= v.last && seq != 0; seq++) {
+    for (stream_seq seq = v.first; seq - v.first <= v.last - v.first; seq++) {
         uint32_t index;
         if (!block_view_find(&v, seq, &index)) continue;
         CHECK_EQ(index, found);
