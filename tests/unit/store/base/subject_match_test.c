@@ -260,8 +260,20 @@ static void groups_say_what_pairs_say(void **state)
             }
             all[i] = (struct text){.at = room[i], .bytes = 2 * tokens - 1};
         }
+        /* This subject has a wildcard at each place, which keeps a group of more than 64. */
+        if (round % 4 == 0) all[COUNT / 2] = TEXT("*.*.*.*.*.*.*.z");
         check_many(all, COUNT, 20 + (size_t)(rand_r(&seed) % 80));
     }
+}
+
+/* Repeats an early subject at the end, and expects that pair to be found. */
+static void check_repeated_subject(struct text *all, size_t count)
+{
+    size_t which, before;
+    all[count - 1] = all[7];
+    assert_true(subject_overlap_among(all, count, &which, &before));
+    assert_int_equal(which, count - 1);
+    assert_int_equal(before, 7);
 }
 
 /* A bit for each pair of these subjects would take 125 GB. */
@@ -270,17 +282,13 @@ static void subjects_that_differ_in_a_word_need_no_work_for_each_pair(void **sta
     enum { COUNT = 1000000, BYTES = 16 };
     char *room = check_alloc(COUNT * BYTES);
     struct text *all = check_alloc(COUNT * sizeof *all);
-    size_t which, before;
     (void)state;
     for (size_t i = 0; i < COUNT; i++) {
         char *at = room + i * BYTES;
         snprintf(at, BYTES, "%c.%zu.%zu.>", "ab*"[i % 3], i / 1000, i % 1000);
         all[i] = text_of(at);
     }
-    all[COUNT - 1] = all[7];
-    assert_true(subject_overlap_among(all, COUNT, &which, &before));
-    assert_int_equal(which, COUNT - 1);
-    assert_int_equal(before, 7);
+    check_repeated_subject(all, COUNT);
     free(all);
     free(room);
 }
@@ -302,10 +310,7 @@ static void thousands_of_long_subjects_are_compared_at_once(void **state)
     }
     assert_false(subject_overlap_among(all, COUNT, &which, &before));
     assert_false(subject_overlap_any(all, COUNT / 2, all + COUNT / 2, COUNT / 2));
-    all[COUNT - 1] = all[7];
-    assert_true(subject_overlap_among(all, COUNT, &which, &before));
-    assert_int_equal(which, COUNT - 1);
-    assert_int_equal(before, 7);
+    check_repeated_subject(all, COUNT);
     free(all);
     free(room);
 }
