@@ -21,6 +21,6 @@ void saved_keys_init(struct saved_keys *s,
                      const struct issuer_options *o);
 /* Returns the saved key set, in the arena; an empty text if there is none. */
 struct text saved_keys_read(const struct saved_keys *s, struct arena *a);
-/* Deletes a different key set, which may hold a withdrawn key, even if it cannot write this one.
- * Returns false if either step fails. */
+/* Saves the key set. An earlier, different one may hold a withdrawn key, so it is deleted even if
+ * the new one cannot be written. Returns false if the deletion or the write fails. */
 bool saved_keys_write(const struct saved_keys *s, struct arena *a, struct text json);
