@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "broker/js/consumer/recall.h"
 #include "store/base/array.h"
 

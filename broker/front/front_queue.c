@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
+#include "broker/account/ack_subject.h"
 #include "broker/front/front_stale.h"
-#include "broker/js/codec/ack_subject.h"
 
 /* A client with few open requests may use all of these, and a busy one a part. */
 #define SENT_BYTES MIB(12) /* Of open requests on the link. */

@@ -2,7 +2,7 @@
  * again and is the same config. Also what the origin of a mirror or source sends: the answer to the
  * request for a consumer, and the reply subject of a delivery.
  * Words: broker/js/codec/remote_consumer.c */
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "broker/js/codec/remote_consumer.h"
 #include "store/state/command/entry_remote.h"
 #include "store/state/consumer/consumer.h"

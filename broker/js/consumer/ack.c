@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"

@@ -12,7 +12,7 @@
  * or to clients without one. Thread: loop. */
 #pragma once
 
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "broker/js/consumer/deliver_send.h"
 
 #define MEMBER_QUEUE_MAX 65536 /* Deliveries of a consumer that one node follows. */

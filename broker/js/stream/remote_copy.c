@@ -21,8 +21,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "broker/account/ack_subject.h"
 #include "broker/account/subject.h"
-#include "broker/js/codec/ack_subject.h"
 #include "broker/js/codec/remote_consumer.h"
 #include "broker/js/common/disk_room.h"
 #include "broker/js/common/runtime.h"

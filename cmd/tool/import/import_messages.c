@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/levels.h"

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 #include "store/base/check.h"
 
 static const struct subject_case {

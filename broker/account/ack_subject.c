@@ -1,4 +1,4 @@
-#include "broker/js/codec/ack_subject.h"
+#include "broker/account/ack_subject.h"
 
 #include "broker/account/subject.h"
 #include "store/base/check.h"
