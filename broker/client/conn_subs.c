@@ -7,7 +7,9 @@
 #include "broker/auth/backup_right.h"
 #include "broker/auth/callout/callout.h"
 #include "broker/client/conn.h"
+#include "broker/client/slow_receiver.h"
 #include "broker/core/refusals.h"
+#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
 #include "store/base/logger.h"
 
@@ -162,6 +164,9 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
         *m->receiver = c->sender;
         c->sender->rate_limited = shares_is_limited(c);
     }
+    bool own_delivery = m->receiver != NULL && m->from == NULL; /* The engine follows that one. */
+    if (m->reply.bytes != 0 && !own_delivery && !c->dialled && shares_is_limited(c))
+        slow_receiver_delivered(c, m);
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
     struct reply_grants *grants = c->sender->grants;
     if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
@@ -174,7 +179,7 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
 {
     struct conn_sub *s = CONTAINER_OF(sub, struct conn_sub, sub);
     struct conn *c = sub->conn;
-    if (c->state >= CONN_ENDING) return false;
+    if (c->state >= CONN_ENDING || slow_report_is(m)) return false;
     if (!c->echo && m->from == c->sender) {
         trace_delivered(m->trace, sub, "Not delivered because of no echo");
         return false;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/client/conn.h"
+#include "broker/client/slow_receiver.h"
 
 /* What a connection, and all of an account, may add to a long queue before it is held. */
 #define CROWD_BYTES KIB(16)
@@ -190,6 +191,7 @@ void shares_limit(struct conn *c, size_t bytes)
     c->account->rate_pauses++;
     struct mono *slowed_until = &c->sender->login->slowed_until;
     if (slowed_until->ns < until_ns) slowed_until->ns = until_ns;
+    slow_receiver_paused(c->sender->conn);
     c->paused |= CONN_PAUSE_RATE;
     wheel_start(c->listener->wheel, &c->share.rate, (struct mono){until_ns});
 }
@@ -200,10 +202,15 @@ bool shares_is_slowed(const struct conn *link)
            env_mono(link->listener->o.env).ns < link->share.slowed.ns;
 }
 
+bool shares_is_congested(const struct conn *link)
+{
+    return link->out.bytes > link->listener->o.broker->max_pending / LINK_QUEUE_PARTS &&
+           shares_is_slowed(link);
+}
+
 void shares_wait_for(struct conn *c, const struct conn *link)
 {
-    if (link->out.bytes <= c->listener->o.broker->max_pending / LINK_QUEUE_PARTS) return;
-    if (!shares_is_slowed(link) || c->state >= CONN_ENDING) return;
+    if (!shares_is_congested(link) || c->state >= CONN_ENDING) return;
     c->share.slowed_link = link->cid;
     c->paused |= CONN_PAUSE_RATE;
     if (!wheel_pending(&c->share.rate))

@@ -23,6 +23,8 @@ struct conn_share {
     struct wheel_entry rate; /* The end of CONN_PAUSE_RATE. */
     struct mono slowed;      /* The time until which the hub reads this leaf link slowly. */
     uint64_t slowed_link;    /* The cid of the link in shares_wait_for, or 0. */
+    /* The deliveries from other servers (slow_receiver.h); NULL if there were none. */
+    struct slow_receiver *receiver;
 };
 
 struct shares {
@@ -53,7 +55,9 @@ bool shares_is_limited(const struct conn *c);
 void shares_limit(struct conn *c, size_t bytes);
 /* Returns true if this node has dialled the leaf link, and the hub says that it slows the link. */
 bool shares_is_slowed(const struct conn *link);
-/* Pauses a publisher for as long as the link is slowed and has a long queue. */
+/* Returns true if the link is slowed and has a long queue. */
+bool shares_is_congested(const struct conn *link);
+/* Pauses a publisher for as long as the link is congested. */
 void shares_wait_for(struct conn *c, const struct conn *link);
 /* The callback of conn_share.rate. */
 void shares_limit_due(struct wheel_entry *e);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "broker/account/ack_subject.h"
+#include "broker/core/slow_report.h"
 #include "broker/front/front_stale.h"
 
 /* A client with few open requests may use all of these, and a busy one a part. */
@@ -300,6 +301,8 @@ void front_queue_add(struct front_queue *q, const struct leaf_message *lm, uint6
     struct front_client *c = front_clients_of(&q->clients, sender_conn(lm->m.from));
     struct front_delivery acked;
     bool first = list_empty(&c->waiting);
+    /* A newer report follows soon, and no pause would stop them from piling up. */
+    if ((!q->served || c->waiting_bytes > WAITING_BYTES) && slow_report_is(&lm->m)) return;
     add_waiting(q, c, lm)->flags = flags;
     if (c->deliveries.count != 0 && front_marks_parse(lm->m.subject, &acked) &&
         ack_payload_parse(lm->m.body, &(struct text){0}) != ACK_PAYLOAD_PROGRESS)

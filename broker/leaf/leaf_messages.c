@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "broker/client/conn_sender.h"
+#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
@@ -115,6 +116,8 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
 static bool offer(struct leaf_link *link, const struct leaf_message *lm)
 {
     struct conn *from = sender_conn(lm->m.from);
+    /* The hub now slows the whole link, so it stops ack_wait by itself. */
+    if (shares_is_congested(link->conn) && slow_report_is(&lm->m)) return false;
     if (from != NULL) shares_wait_for(from, link->conn);
     return (link->extension != NULL && link->hooks->outgoing(link, lm)) ||
            leaf_send_message(link, lm);

@@ -1,8 +1,9 @@
 /* js_config_fuzz.c - configs of streams and consumers: what is taken is shown as JSON that is taken
  * again and is the same config. Also what the origin of a mirror or source sends: the answer to the
- * request for a consumer, and the reply subject of a delivery.
- * Words: broker/js/codec/remote_consumer.c */
+ * request for a consumer, and the reply subject of a delivery. Also a report of a slowed receiver.
+ * Words: broker/js/codec/remote_consumer.c broker/core/slow_report.h */
 #include "broker/account/ack_subject.h"
+#include "broker/core/slow_report.h"
 #include "broker/js/codec/remote_consumer.h"
 #include "store/state/command/entry_remote.h"
 #include "store/state/consumer/consumer.h"
@@ -60,11 +61,28 @@ static void try_origin(struct text input)
     arena_free(&arena);
 }
 
+static void try_slow_report(struct text input)
+{
+    struct slow_report_run run, again;
+    uint64_t holds_ns, again_ns;
+    struct reader r = slow_report_open(input, &holds_ns);
+    while (slow_report_next(&r, &run)) {
+        struct writer w = {0};
+        slow_report_begin(&w, holds_ns);
+        slow_report_put(&w, run);
+        struct reader written = slow_report_open(writer_all(&w), &again_ns);
+        CHECK(slow_report_next(&written, &again) && again_ns == holds_ns);
+        CHECK(memcmp(&run, &again, sizeof run) == 0);
+        writer_free(&w);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *at, size_t bytes)
 {
     struct text json = {.at = (const char *)at, .bytes = bytes};
     try_stream(json);
     try_consumer(json);
     try_origin(json);
+    try_slow_report(json);
     return 0;
 }

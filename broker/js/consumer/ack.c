@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "broker/account/ack_subject.h"
+#include "broker/core/slow_report.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
@@ -347,8 +348,11 @@ bool ack_deliver(struct js_account *ja, const struct message *m)
     if (ack_replay(e, m)) return true;
     struct consumer *c = api_find_consumer(e, ja, s.stream, s.consumer);
     if (c == NULL || c->engine == NULL || stream_restoring(c->stream)) return false;
-    if (s.sseq == 0) return true;
     struct js_consumer *jc = c->engine;
+    if (s.sseq == 0) {
+        if (slow_report_is(m)) ack_extend_reported(jc, m->body);
+        return true;
+    }
     jc->active = env_mono(e->o.env);
     if (c->local || c->config.ack_policy == ACK_POLICY_NONE) return false;
     ack_take(jc, &s, m);

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "broker/account/rate_limit.h"
 #include "broker/core/sender.h"
+#include "broker/core/slow_report.h"
 #include "broker/js/common/runtime.h"
 #include "store/base/array.h"
 #include "store/state/paged/pending.h"
@@ -11,14 +13,16 @@
 #define LOOK_NS_MIN (10 * NS_PER_MS)
 #define LOOK_NS_MAX (5 * NS_PER_S)
 #define COMMAND_SEQS 1024
-/* A client that is slowed for good must still get a message again that it has dropped. */
-#define EXTEND_S 3600
+/* Reports extend up to this many messages of a consumer, and one report examines no more. */
+#define REPORTED_MAX 65536
+#define PAGE_STEPS 256 /* A page that must be read counts as this many messages. */
 
 struct extended {
     struct list_node node;
     stream_seq sseq;
     uint64_t cseq;
-    struct sender *receiver; /* NULL while the delivery is held. */
+    struct sender *receiver; /* A receiver with a rate limit of this node, or NULL. */
+    struct mono until;       /* The time up to which it is extended, whatever its receiver does. */
     struct mono since;
 };
 
@@ -78,11 +82,12 @@ static void look(struct wheel_entry *timer)
     stream_seq seqs[COMMAND_SEQS];
     size_t count = 0;
     LIST_FOREACH_SAFE (struct extended, m, &x->all, node) {
-        if (!awaits_ack(jc->consumer, m) || now.ns - m->since.ns > EXTEND_S * NS_PER_S) {
+        bool over = m->until.ns < x->looked.ns;
+        if ((over && m->receiver == NULL) || !awaits_ack(jc->consumer, m) || now.ns - m->since.ns > RATE_LIMIT_EXTENDS_NS) {
             drop(x, m);
             continue;
         }
-        if (m->receiver != NULL && m->receiver->slowed_until.ns < x->looked.ns) continue;
+        if (over && m->receiver->slowed_until.ns < x->looked.ns) continue;
         seqs[count++] = m->sseq;
         if (count < COMMAND_SEQS) continue;
         propose(jc, seqs, count);
@@ -97,7 +102,7 @@ static void look(struct wheel_entry *timer)
     }
 }
 
-static void add(struct js_consumer *jc, const struct state_item *item, struct sender *receiver)
+static void add(struct js_consumer *jc, const struct state_item *item, struct sender *receiver, struct mono until)
 {
     struct engine *e = jc->engine;
     const struct consumer *c = jc->consumer;
@@ -115,6 +120,7 @@ static void add(struct js_consumer *jc, const struct state_item *item, struct se
     *m = (struct extended){.sseq = item->sseq,
                            .cseq = item->cseq,
                            .receiver = sender_ref(receiver),
+ .until = until,
                            .since = env_mono(e->o.env)};
     map_put_u64(&x->by_seq, m->sseq, m);
     list_push_back(&x->all, &m->node);
@@ -123,7 +129,7 @@ static void add(struct js_consumer *jc, const struct state_item *item, struct se
 void ack_extend_held(struct js_consumer *jc, const struct state_item *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        add(jc, &items[i], NULL);
+        add(jc, &items[i], NULL, (struct mono){UINT64_MAX});
     }
 }
 
@@ -132,7 +138,49 @@ void ack_extend_sent(struct js_consumer *jc, const struct state_item *item, stru
     ack_extend_forget(jc, item->sseq);
     if (limited != NULL && jc->consumer != NULL &&
         jc->consumer->config.ack_policy != ACK_POLICY_NONE)
-        add(jc, item, limited);
+        add(jc, item, limited, (struct mono){0});
+}
+
+static void extend_until(struct js_consumer *jc, const struct consumer_pending *p, struct mono until)
+{
+    const struct ack_extend *x = jc->client.extend;
+    struct extended *m = x == NULL ? NULL : map_get_u64(&x->by_seq, p->sseq);
+    if (m != NULL && m->cseq == p->cseq) {
+        if (m->until.ns < until.ns) m->until = until;
+    } else if (x == NULL || x->by_seq.count < REPORTED_MAX) {
+        add(jc, &(struct state_item){.sseq = p->sseq, .cseq = p->cseq}, NULL, until);
+    }
+}
+
+/* Extends the pending messages of a run, and adds its work to *steps. It only starts the read of a
+ * page that is not in memory, which the next report then finds. */
+static void extend_run(struct js_consumer *jc, struct slow_report_run run, struct mono until, size_t *steps)
+{
+    struct pending *set = &jc->consumer->pending;
+    struct consumer_pending p = {.sseq = run.first.sseq - 1};
+    struct pending_range page;
+    while (++*steps <= REPORTED_MAX && pending_range_after(set, p.sseq, &page) && page.first <= run.last.sseq) {
+        if (!pending_fetch(set, page.first)) {
+            p.sseq = page.last;
+            *steps += PAGE_STEPS;
+        } else if (!pending_between(set, p.sseq, run.last.sseq, &p)) {
+            return;
+        } else if (p.cseq >= run.first.cseq && p.cseq <= run.last.cseq) {
+            extend_until(jc, &p, until);
+        }
+    }
+}
+
+void ack_extend_reported(struct js_consumer *jc, struct text payload)
+{
+    struct env *env = jc->engine->o.env;
+    struct slow_report_run run;
+    uint64_t holds_ns;
+    size_t steps = 0;
+    struct reader r = slow_report_open(payload, &holds_ns);
+    while (steps < REPORTED_MAX && slow_report_next(&r, &run))
+        extend_run(jc, run, (struct mono){env_mono(env).ns + holds_ns}, &steps);
+    scheduler_count(env, steps);
 }
 
 void ack_extend_forget(struct js_consumer *jc, stream_seq seq)

@@ -12,6 +12,7 @@
 #include "broker/auth/callout/callout.h"
 #include "broker/core/request_info.h"
 #include "broker/core/sender.h"
+#include "broker/core/slow_report.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"
@@ -435,7 +436,7 @@ bool publish_deliver(struct sub *s, const struct message *m)
 {
     struct js_stream *js = s->owner;
     publish_find_orphans(js->engine);
-    if (new_subjects_hold(js->engine, m)) return false;
+    if (slow_report_is(m) || new_subjects_hold(js->engine, m)) return false;
     return hold_behind(js, m) || publish_receive(js, m);
 }
 
