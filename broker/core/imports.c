@@ -255,6 +255,11 @@ bool imports_service_deliver(struct sub *s, const struct message *m)
     return service_pass(CONTAINER_OF(s, struct import, sub), m, (struct text){0});
 }
 
+bool imports_has_service(struct router *r, const struct message *m)
+{
+    return router_sub_with(r, imports_service_deliver, m->account, message_route(m)) != NULL;
+}
+
 bool imports_long_ack_deliver(struct sub *s, const struct message *m)
 {
     struct import *im = CONTAINER_OF(s, struct import, long_acks);

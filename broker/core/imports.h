@@ -44,6 +44,8 @@ void imports_apply(struct imports *i, struct accounts *accounts);
 /* Follows a reply subject back through this node's imports. Returns the requester's own inbox, which
  * is valid until the next publish, and sets `account` to the requester's. */
 struct text imports_requester(struct account **account, struct text reply);
+/* Returns true if the message's account imports a service under its subject. */
+bool imports_has_service(struct router *r, const struct message *m);
 /* Returns the importing account if the subscription is a stream's import, and otherwise NULL. */
 struct account *imports_stream_target(const struct sub *s);
 /* Returns the filter for the messages that this import would bring to `filter`, as the exporting

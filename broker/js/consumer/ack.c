@@ -17,6 +17,7 @@
 #include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall.h"
+#include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
 #include "store/base/duration.h"
@@ -347,7 +348,8 @@ bool ack_deliver(struct js_account *ja, const struct message *m)
         return false;
     if (ack_replay(e, m)) return true;
     struct consumer *c = api_find_consumer(e, ja, s.stream, s.consumer);
-    if (c == NULL || c->engine == NULL || stream_restoring(c->stream)) return false;
+    if (c == NULL) return s.sseq != 0 && engine_nobody_ack(ja, m);
+    if (c->engine == NULL || stream_restoring(c->stream)) return false;
     struct js_consumer *jc = c->engine;
     if (s.sseq == 0) {
         if (slow_report_is(m)) ack_extend_reported(jc, m->body);

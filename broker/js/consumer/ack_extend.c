@@ -83,7 +83,8 @@ static void look(struct wheel_entry *timer)
     size_t count = 0;
     LIST_FOREACH_SAFE (struct extended, m, &x->all, node) {
         bool over = m->until.ns < x->looked.ns;
-        if ((over && m->receiver == NULL) || !awaits_ack(jc->consumer, m) || now.ns - m->since.ns > RATE_LIMIT_EXTENDS_NS) {
+        if ((over && m->receiver == NULL) || !awaits_ack(jc->consumer, m) ||
+            now.ns - m->since.ns > RATE_LIMIT_EXTENDS_NS) {
             drop(x, m);
             continue;
         }
@@ -102,7 +103,10 @@ static void look(struct wheel_entry *timer)
     }
 }
 
-static void add(struct js_consumer *jc, const struct state_item *item, struct sender *receiver, struct mono until)
+static void add(struct js_consumer *jc,
+                const struct state_item *item,
+                struct sender *receiver,
+                struct mono until)
 {
     struct engine *e = jc->engine;
     const struct consumer *c = jc->consumer;
@@ -120,7 +124,7 @@ static void add(struct js_consumer *jc, const struct state_item *item, struct se
     *m = (struct extended){.sseq = item->sseq,
                            .cseq = item->cseq,
                            .receiver = sender_ref(receiver),
- .until = until,
+                           .until = until,
                            .since = env_mono(e->o.env)};
     map_put_u64(&x->by_seq, m->sseq, m);
     list_push_back(&x->all, &m->node);
@@ -141,7 +145,8 @@ void ack_extend_sent(struct js_consumer *jc, const struct state_item *item, stru
         add(jc, item, limited, (struct mono){0});
 }
 
-static void extend_until(struct js_consumer *jc, const struct consumer_pending *p, struct mono until)
+static void
+extend_until(struct js_consumer *jc, const struct consumer_pending *p, struct mono until)
 {
     const struct ack_extend *x = jc->client.extend;
     struct extended *m = x == NULL ? NULL : map_get_u64(&x->by_seq, p->sseq);
@@ -154,12 +159,14 @@ static void extend_until(struct js_consumer *jc, const struct consumer_pending *
 
 /* Extends the pending messages of a run, and adds its work to *steps. It only starts the read of a
  * page that is not in memory, which the next report then finds. */
-static void extend_run(struct js_consumer *jc, struct slow_report_run run, struct mono until, size_t *steps)
+static void
+extend_run(struct js_consumer *jc, struct slow_report_run run, struct mono until, size_t *steps)
 {
     struct pending *set = &jc->consumer->pending;
     struct consumer_pending p = {.sseq = run.first.sseq - 1};
     struct pending_range page;
-    while (++*steps <= REPORTED_MAX && pending_range_after(set, p.sseq, &page) && page.first <= run.last.sseq) {
+    while (++*steps <= REPORTED_MAX && pending_range_after(set, p.sseq, &page) &&
+           page.first <= run.last.sseq) {
         if (!pending_fetch(set, page.first)) {
             p.sseq = page.last;
             *steps += PAGE_STEPS;

@@ -2,7 +2,8 @@
  *
  * That is so while a delivery waits for room at its receiver, and while a rate limit slows the
  * receiver, whose acks then lie unread behind its other input. The node proposes for them what a
- * client would with +WPI. It knows its own receivers, and other servers report theirs. Thread: loop. */
+ * client would with +WPI. It knows its own receivers, and other servers report theirs. Thread:
+ * loop. */
 #pragma once
 
 #include "broker/js/common/js.h"

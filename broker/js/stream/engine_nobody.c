@@ -4,6 +4,7 @@
  * config says that there are others. */
 
 #include "broker/core/answers.h"
+#include "broker/core/imports.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/engine_nobody.h"
@@ -36,5 +37,16 @@ bool engine_nobody(struct engine *e, const struct message *m)
     if (engine_read_full(ja)) return true;
     publish_find_orphans(e);
     hold_unheard(ja, m);
+    return true;
+}
+
+bool engine_nobody_ack(struct js_account *ja, const struct message *m)
+{
+    struct engine *e = ja->engine;
+    if (!e->started || e->o.cluster == NULL || !ja->account->jetstream) return false;
+    if (m->reply.bytes != 0 || hold_is_releasing(e) || knows_all_streams(e)) return false;
+    /* The acks for another account's consumers would all cost a read. */
+    if (engine_read_full(ja) || imports_has_service(e->o.router, m)) return false;
+    hold_early(ja, m);
     return true;
 }

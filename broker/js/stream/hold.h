@@ -18,8 +18,8 @@ void hold_init(struct engine *e);
 bool hold_is_releasing(const struct engine *e);
 /* Holds a request that had no subscriber. `ja` is the account of the message. */
 void hold_unheard(struct js_account *ja, const struct message *m);
-/* Holds a message for a stream that this node has not applied yet (new_subjects.h). Only streams
- * get it later. */
+/* Holds a message for a stream (new_subjects.h) or a consumer that this node has not applied yet.
+ * Only the engine gets it later. */
 void hold_early(struct js_account *ja, const struct message *m);
 /* Holds a message that had no subscriber and has no reply subject, such as the middle of a batch,
  * if earlier ones of its sender are held. Only streams get it later. Returns false otherwise. */
