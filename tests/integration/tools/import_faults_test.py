@@ -66,10 +66,14 @@ def ask(client: natsraw.Client, subject: str, body: Any = None) -> dict[str, Any
 
 def add_stream(client: natsraw.Client, name: str, replicas: int, count: int, **config: Any) -> None:
     ask(client, f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.*"], "num_replicas": replicas, **config})
-    servers.eventually(lambda: leader(client, f"STREAM.INFO.{name}"), 30, "the stream's leader")
-    # A nats-server may not have heard of its new stream yet. The stream refuses this message.
-    servers.eventually(lambda: client.request(f"{name}.odd", b"", 2, {"Nats-Expected-Stream": "another"}), 30)
+    wait_for_stream(client, name)
     publish(client, name, count)
+
+
+def wait_for_stream(client: natsraw.Client, name: str) -> None:
+    servers.eventually(lambda: leader(client, f"STREAM.INFO.{name}"), 30, "the stream's leader")
+    # A nats-server may not have heard of the new leader's subscription yet. The stream refuses this message.
+    servers.eventually(lambda: client.request(f"{name}.odd", b"", 2, {"Nats-Expected-Stream": "another"}), 30)
 
 
 def publish(client: natsraw.Client, stream: str, count: int) -> None:
@@ -181,11 +185,10 @@ def test_a_replica_that_lags_is_not_read(env: runner.Env, program: str) -> None:
     names = [f"S{i}" for i in range(4)]  # The server chooses each reader's replica at random.
     for name in names:
         add_stream(client, name, 3, 100)
-        while leader(client, f"STREAM.INFO.{name}") in (nodes[2].name, None):
-            ask(client, f"STREAM.LEADER.STEPDOWN.{name}")
     new, target = start_target(env)
     nodes[2].stop()
     for name in names:
+        wait_for_stream(client, name)
         publish(client, name, 10_000)
         client.api(f"STREAM.MSG.DELETE.{name}", {"seq": 50})
     nodes[2].start()
