@@ -88,8 +88,10 @@ static void read_batch_done(struct read_index *r)
         e->consumer_read(jc);
         engine_consumer_dirty(jc);
     }
-    LIST_DRAIN (struct js_read, read, &b->reads, node)
+    LIST_DRAIN (struct js_read, read, &b->reads, node) {
+        read->index = r->index;
         read_ready(e, read);
+    }
     free(b);
     if (!others) scheduler_run_now(&e->reading->readers);
 }

@@ -14,6 +14,7 @@ struct js_read {
     /* It also sees the earlier writes of this sender, answered or not. The read's owner keeps the
      * reference. May be NULL. */
     const struct sender *after;
+    log_index index; /* The commit index that its round has found. */
     unsigned tries; /* times it met a damaged message */
     uint64_t block; /* that must be read first; 0: any */
     uint8_t block_tries;

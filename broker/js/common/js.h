@@ -249,6 +249,7 @@ struct js_consumer {
     uint64_t window_messages; /* The messages for which it keeps an entry in memory (deliver.c). */
     bool narrowed;            /* Its account had too many of those in its last turn. */
     struct list_node in_engine, in_stream, dirty, in_acks;
+    log_index opened; /* The entry that created it, or the first one after it was loaded. */
     struct text ack_head; /* $JS.ACK.<stream>.<consumer>. */
     struct store_cursor cursor;
     bool push;

@@ -18,6 +18,7 @@
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall.h"
 #include "broker/js/stream/engine_nobody.h"
+#include "broker/js/stream/hold.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
 #include "store/base/duration.h"
@@ -351,6 +352,7 @@ bool ack_deliver(struct js_account *ja, const struct message *m)
     if (c == NULL) return s.sseq != 0 && engine_nobody_ack(ja, m);
     if (c->engine == NULL || stream_restoring(c->stream)) return false;
     struct js_consumer *jc = c->engine;
+    if (hold_came_before(e, jc->opened)) return false; /* It is for a former one of this name. */
     if (s.sseq == 0) {
         if (slow_report_is(m)) ack_extend_reported(jc, m->body);
         return true;

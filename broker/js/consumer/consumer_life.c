@@ -45,6 +45,7 @@ struct js_consumer *engine_consumer_new(struct engine *e, struct consumer *c)
     jc->consumer = c;
     jc->stream = engine_stream_ref(js);
     jc->refs = 1;
+    jc->opened = state_at(e->o.state).index + 1;
     jc->push = c->config.deliver_subject.bytes != 0;
     jc->ack_head = consumer_ack_head(js, c);
     jc->active = env_mono(e->o.env);
