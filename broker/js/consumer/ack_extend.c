@@ -64,9 +64,12 @@ static bool awaits_ack(const struct consumer *c, const struct extended *m)
 static void propose(struct js_consumer *jc, stream_seq *seqs, size_t count)
 {
     struct group *group = jc->engine->o.group;
+    /* A NAK of another connection may be on its way through the log. */
+    bool keeps_naks = state_level(jc->engine->o.state) >= LEVEL_POLICIES;
     const struct command_ack c = {.stream = jc->consumer->stream->id,
                                   .consumer = jc->consumer->id,
-                                  .kind = ACK_PROGRESS,
+                                  .kind = keeps_naks ? ACK_QUEUED : ACK_PROGRESS,
+                                  .cseq = jc->consumer->delivered.cseq,
                                   .seq_count = (uint32_t)count};
     if (count == 0 || jc->engine->leader == 0) return;
     qsort(seqs, count, sizeof *seqs, array_compare_u64);

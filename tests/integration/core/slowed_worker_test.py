@@ -43,6 +43,7 @@ def start(env, place, worker=LIMIT, link=NO_LIMIT, skips_time=False):
         home, away = server("home", "home", dials.replace("link:p", "free:p")), server("away", "away", dials)
     else:
         home, away = server("home", "home", listens), server("away", "away" * (place == "leaf"), dials)
+    injection.MachineFaults(home)
     if skips_time:
         injection.SkippedTime(away)
     env.started.start()
@@ -105,6 +106,18 @@ def test_a_slowed_client_that_may_not_acknowledge_delays_nothing(env):
     stall(onlooker)
     push_jobs(home, 1, ack_wait=SECOND)
     assert sequences(inbox.take(2, WAIT_S)) == [1, 1]
+
+
+def test_a_report_does_not_undo_the_nak_of_another_connection(env):
+    home, away = start(env, "front", worker="max_bytes_per_second: 1")
+    admin, worker = push_jobs(home, 1), away.login("a")
+    inbox = worker.sub("work")
+    job = inbox.next(WAIT_S)
+    stall(worker)
+    home.faults.set("sync_ms", 1000)
+    admin.request(job.reply, b"-NAK 2s", WAIT_S)
+    home.faults.set("sync_ms", 0)
+    assert sequences([inbox.next(WAIT_S)]) == [1]
 
 
 def test_the_jobs_of_another_worker_time_out(env):
