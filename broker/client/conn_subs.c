@@ -164,9 +164,6 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
         *m->receiver = c->sender;
         c->sender->rate_limited = shares_is_limited(c);
     }
-    bool own_delivery = m->receiver != NULL && m->from == NULL; /* The engine follows that one. */
-    if (m->reply.bytes != 0 && !own_delivery && !c->dialled && shares_is_limited(c))
-        slow_receiver_delivered(c, m);
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
     struct reply_grants *grants = c->sender->grants;
     if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
@@ -199,6 +196,7 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     size_t room = m->subject.bytes + s->sid.bytes + m->reply.bytes + conn_payload_room(c, m);
     uint8_t *to = outq_room(&c->out, room);
     conn_put_payload(c, put_line(to, s, m), m);
+    slow_receiver_delivered(c, sub, m);
     if (c->listener->watcher != NULL) c->listener->watcher->sent(c->listener->watcher, c, m);
     sub->sid_msgs++;
     if (sub->max_msgs != 0 && sub->sid_msgs >= sub->max_msgs) sub_drop(c, s);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "broker/account/ack_subject.h"
+#include "broker/account/subject.h"
 #include "broker/client/conn.h"
 #include "broker/core/slow_report.h"
 #include "store/base/array.h"
@@ -191,18 +192,25 @@ static bool continues(const struct timed_run *t, const struct timed_run *next)
            next->run.first.sseq > t->run.last.sseq && next->since.ns - t->since.ns < RUN_GROWS_NS;
 }
 
-/* A client that may only look on must not delay redeliveries. */
-static bool may_ack(const struct conn *c, struct text subject)
+/* Returns true for a client that is no worker, and so must not delay redeliveries. A worker's inbox
+ * may end in a wildcard, but only after a prefix and a token of its own. */
+static bool looks_on(const struct sub *sub, const struct message *m)
 {
-    const struct sender *s = c->sender;
-    return s->kind != SENDER_CLIENT || s->grants != NULL || permissions_publish(s->rights, subject);
+    const struct sender *s = sub->conn->sender;
+    for (size_t i = 0; i < 2; i++) {
+        struct text token = subject_token_at(sub->subject, i);
+        if (token.bytes != 0 && !subject_is_literal(token)) return true;
+    }
+    return s->grants == NULL && !permissions_publish(s->rights, m->reply);
 }
 
-void slow_receiver_delivered(struct conn *c, const struct message *m)
+void slow_receiver_delivered(struct conn *c, const struct sub *sub, const struct message *m)
 {
     struct ack_subject ack;
+    bool own = m->receiver != NULL && m->from == NULL; /* This node's engine sees the pauses. */
+    if (m->reply.bytes == 0 || own || c->dialled || !shares_is_limited(c)) return;
     struct text head = parse_head(m->reply, &ack);
-    if (head.bytes == 0 || !may_ack(c, m->reply)) return;
+    if (head.bytes == 0 || (sub != NULL && looks_on(sub, m))) return;
     struct slow_receiver *s = receiver_of(c);
     struct owed_acks *o = map_get(&s->by_head, head);
     const struct timed_run one = {.run = {{ack.cseq, ack.sseq}, {ack.cseq, ack.sseq}},

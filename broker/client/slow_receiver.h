@@ -9,8 +9,8 @@
 
 #include "broker/core/router.h"
 
-/* Notes a message that the connection gets, if it is a consumer's delivery. */
-void slow_receiver_delivered(struct conn *c, const struct message *m);
+/* Notes a message that the connection gets, if it is such a delivery. `sub` is NULL for a link. */
+void slow_receiver_delivered(struct conn *c, const struct sub *sub, const struct message *m);
 /* Forgets the delivery that a message of the connection acknowledges, if there is one. */
 void slow_receiver_published(struct conn *c, const struct message *m);
 /* Starts the reports, since a rate limit has paused the connection or one of its channels. */

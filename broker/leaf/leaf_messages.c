@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "broker/client/conn_sender.h"
+#include "broker/client/slow_receiver.h"
 #include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
 #include "broker/leaf/leaf_codes.h"
@@ -78,6 +79,7 @@ static void put_message(struct leaf_link *link,
     *to++ = '\r';
     *to++ = '\n';
     conn_put_payload(c, (uint8_t *)to, m);
+    slow_receiver_delivered(c, NULL, m);
     conn_dirty(c);
 }
 

@@ -94,8 +94,8 @@ def stall(worker):
 
 def pull_one(worker, api="$JS.API"):
     """Pulls with an empty request, which a limit of bytes does not count. Returns whether a job came."""
-    inbox = worker.sub(worker.new_inbox())
-    worker.pub(f"{api}.CONSUMER.MSG.NEXT.S.C", b"", inbox.subject)
+    inbox = worker.sub(worker.new_inbox() + ".*")
+    worker.pub(f"{api}.CONSUMER.MSG.NEXT.S.C", b"", inbox.subject.replace("*", "1"))
     return inbox.next(WAIT_S).status is None
 
 
@@ -106,6 +106,18 @@ def test_a_slowed_client_that_may_not_acknowledge_delays_nothing(env):
     stall(onlooker)
     push_jobs(home, 1, ack_wait=SECOND)
     assert sequences(inbox.take(2, WAIT_S)) == [1, 1]
+
+
+@pytest.mark.parametrize("subject", [">", "_INBOX.>"])
+def test_a_slowed_onlooker_delays_nothing(env, subject):
+    home, away = start(env, "leaf", worker="max_bytes_per_second: 1")
+    admin, onlooker = home.login("free"), away.login("a")
+    seen = onlooker.sub(subject)
+    stall(onlooker)
+    eventually(lambda: admin.pub("_INBOX.probe") or not seen.none(), WAIT_S)
+    publish(admin, "s.job")
+    consumer(admin, "S", "C", ack_wait=SECOND)
+    assert sequences(admin.fetch("S", "C", 2, timeout=WAIT_S)) == [1, 1]
 
 
 def test_a_report_does_not_undo_the_nak_of_another_connection(env):
