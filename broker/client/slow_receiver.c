@@ -18,7 +18,7 @@
 #define PERIOD_NS_MIN (200 * NS_PER_MS)
 #define PERIOD_NS_MAX (SLOW_REPORT_HOLDS_NS_MAX / PERIODS_HELD)
 #define IDLE_PARTS 16    /* The period is a consumer's idle time divided by this. */
-#define REPORT_BYTES 900 /* A report ends after this many, so it fits a max_payload of 1 KB. */
+#define RUN_BYTES 40 /* The most that a run takes in a report. */
 #define RUN_GROWS_NS (60 * NS_PER_S)
 #define SLOW_RUNS_MAX 8192      /* For one consumer of a connection. */
 #define SLOW_CONSUMERS_MAX 1024 /* For one connection. */
@@ -111,11 +111,11 @@ static void owed_changed(struct slow_receiver *s, struct owed_acks *o)
 
 static void send_reports(struct slow_receiver *s, const struct owed_acks *o, uint64_t holds_ns)
 {
-    uint8_t room[2 * REPORT_BYTES];
+    uint8_t room[SLOW_REPORT_BYTES_MAX];
     for (size_t i = 0; i < o->count;) {
         struct writer w = writer_over(room, sizeof room);
         slow_report_begin(&w, holds_ns);
-        while (i < o->count && w.bytes < REPORT_BYTES)
+        while (i < o->count && w.bytes + RUN_BYTES < sizeof room)
             slow_report_put(&w, o->runs[i++].run);
         const struct message m = {
             .account = s->account, .subject = o->subject, .body = writer_all(&w)};

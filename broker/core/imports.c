@@ -12,6 +12,7 @@
 #include "broker/core/imports_impl.h"
 #include "broker/core/latency.h"
 #include "broker/core/request_info.h"
+#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
 #include "store/base/limits.h"
 #include "store/base/map.h"
@@ -275,6 +276,7 @@ bool imports_stream_pass(struct sub *s, const struct message *m, const struct ro
     struct import *im = CONTAINER_OF(s, struct import, sub);
     char room[LIMIT_SUBJECT_BYTES];
     if (m->imported) return false; /* what others say here isn't ours to pass on */
+    if (slow_report_is(m)) return false;
     struct text to = mapped(im, message_route(m), room, sizeof room);
     if (to.bytes == 0) return false;
     if (im->partial != NULL && !exports_allow(im->target, im->partial, message_route(m)))

@@ -10,6 +10,7 @@
 #include "broker/core/js_domain.h"
 #include "broker/core/mappings.h"
 #include "broker/core/request_info.h"
+#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
 #include "store/base/env.h"
 
@@ -132,7 +133,7 @@ static void check_login(struct entry *e)
     if (!e->way->server) {
         /* A hub with gateways sends such reply subjects over its leaf links. */
         bool gateway = e->m.account->leaf != NULL && text_starts(to, TEXT("_GR_."));
-        if (is_reserved_subject(to) && !gateway) refuse(e, "to", to);
+        if ((is_reserved_subject(to) && !gateway) || slow_report_is(&e->m)) refuse(e, "to", to);
     }
     if (login->rights != NULL && !(e->way->server && text_starts(to, TEXT("_R_.")))) {
         check_subject(e, e->way->allows_written ? written : to, login->grants);

@@ -3,8 +3,8 @@
  * them.
  *
  * A report is a progress ack for sequence 0. So it takes the path of the receiver's acks through
- * links and imports, and a nats-server or an earlier release ignores it. No client or stream gets
- * it.
+ * links and imports, and a nats-server or an earlier release ignores it. No client may send one,
+ * and this node gives none to a client or a stream.
  *
  *   subject  an ack subject whose five numbers are 0
  *   payload  "+WPI ", and then varints: the milliseconds for which the report holds, and for each
@@ -17,6 +17,7 @@
 
 #define SLOW_REPORT_NUMBERS TEXT(".0.0.0.0.0")
 #define SLOW_REPORT_WORD TEXT("+WPI ")
+#define SLOW_REPORT_BYTES_MAX 1000 /* It fits a max_payload of 1 KB. */
 #define SLOW_REPORT_HOLDS_NS_MAX (15 * NS_PER_S)
 
 /* Deliveries with consecutive consumer sequences, and a range that has their stream sequences. */
@@ -31,6 +32,7 @@ static inline bool slow_report_is(const struct message *m)
 {
     return m->reply.bytes == 0 && text_starts(m->subject, TEXT("$JS.ACK.")) &&
            m->deliver.bytes == 0 && text_ends(m->subject, SLOW_REPORT_NUMBERS) &&
+           m->header.bytes == 0 && m->body.bytes <= SLOW_REPORT_BYTES_MAX &&
            text_starts(m->body, SLOW_REPORT_WORD);
 }
 

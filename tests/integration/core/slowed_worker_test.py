@@ -189,14 +189,11 @@ def test_a_stalled_worker_keeps_its_newest_jobs_beyond_the_limit_of_runs(env):
     assert inbox.none(1)
 
 
-def test_a_malformed_report_changes_nothing(env):
-    env.only_gannet()
-    client = env.server().wait_jetstream().client()
-    make(client)
-    publish(client, "s.job")
-    consumer(client, "S", "C", ack_wait=SECOND // 10)
-    client.fetch("S", "C", 1)
-    largest = b"\xff" * 9 + b"\x01"
-    for body in (b"", b"\x80", b"\x01\x01", b"\x01" + largest * 4, largest + b"\x01\x00\x01\x00", b"\x01" + bytes(4)):
-        client.pub(REPORT, b"+WPI " + body)
-    assert sequences(client.fetch("S", "C", 1, timeout=WAIT_S)) == [1]
+def test_a_client_cannot_pass_the_hubs_limit_with_reports(env):
+    home, away = start(env, "front", link="max_bytes_per_second: 1000")
+    client = away.login("free")
+    client.pub(REPORT, b"+WPI \x01\x01\x00\x01\x00")
+    client.pub(REPORT, b"+WPI " + bytes(2000))
+    client.flush()
+    assert len(client.errors) == 1 and "Permissions Violation" in str(client.errors)
+    eventually(lambda: home.metric("nats_gannet_account_rate_pauses_total", account="A"), WAIT_S)
