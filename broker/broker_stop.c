@@ -9,11 +9,13 @@
 #include "broker/client/ws.h"
 #include "broker/core/imports.h"
 #include "broker/front/front.h"
+#include "broker/front/front_codes.h"
 #include "broker/js/engine.h"
 #include "broker/leaf/leaf.h"
 #include "broker/loss/loss.h"
 #include "broker/monitor/http.h"
 #include "broker/monitor/sys.h"
+#include "store/base/logger.h"
 
 /* A stop closes a client once it was quiet for so long: longer than a commit takes, so whatever it
  * asked for is answered; longer still, while something of this node waits for the next leader. Who
@@ -30,6 +32,10 @@ static void broker_closed(struct env_defer *d)
     void (*done)(void *) = b->close_done;
     void *ctx = b->close_ctx;
     b->tracer.router = NULL;
+    if (front_figures(b->front).waiting_bytes != 0)
+        LOG_CODE(WRN, LOG_FRONT_UNFINISHED,
+                 "The front stops with %llu requests that the hub has not completed; they may be lost",
+                 (unsigned long long)front_figures(b->front).waiting);
     front_free(b->front);
     loss_free(b->loss);
     b->loss = NULL;
@@ -83,7 +89,7 @@ static void quiet_step(struct env_timer *t)
     bool waiting = g != NULL && (propose_outstanding(g) != 0 || group_leader(g) == 0);
     uint64_t quiet = waiting ? BROKER_QUIET_WAITING_NS : BROKER_QUIET_NS;
     if (b->engine == NULL) quiet = 0; /* it keeps nothing, so it owes no answer */
-    bool due = late || quiet_look(b, now, quiet);
+    bool due = late || shares_is_draining(l) || quiet_look(b, now, quiet);
     bool serves = now - b->peers.bystander.served.ns < BROKER_QUIET_WAITING_NS;
     uint64_t end = b->quiet_end.ns + (due ? BROKER_QUIET_ASKED_NS : 0);
     if ((l->conn_count == 0 && !serves) || now >= end) {
@@ -98,8 +104,10 @@ static void ws_gone(void *ctx)
     struct broker *b = ctx;
     if (b->engine != NULL) engine_stopping(b->engine);
     listener_shut(b->listener);
-    LIST_FOREACH (struct conn, conn, &b->listener->conns, in_listener)
+    LIST_FOREACH (struct conn, conn, &b->listener->conns, in_listener) {
         (void)conn_subs_leave(conn);
+        (void)shares_lift(conn);
+    }
     env_timer_init(b->o->env, &b->quiet_timer, quiet_step);
     b->quiet_end.ns = env_mono(b->o->env).ns + BROKER_QUIET_NS_MAX;
     quiet_step(&b->quiet_timer);

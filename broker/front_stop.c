@@ -74,7 +74,8 @@ static void leave_answers(struct env_timer *t)
 static void close_clients(struct env_timer *t)
 {
     struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
-    if (waits(s, has_clients(s) && (step_ns(s) < WITHHOLD_NS || hub_is_working(s)))) return;
+    bool busy = hub_is_working(s) || shares_is_draining(s->listener);
+    if (waits(s, has_clients(s) && (step_ns(s) < WITHHOLD_NS || busy))) return;
     LIST_FOREACH_SAFE (struct conn, c, &s->listener->conns, in_listener) {
         if (is_client(c)) conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
     }
@@ -90,6 +91,7 @@ void front_stop_start(struct front_stop *s)
     LIST_FOREACH (struct conn, c, &l->conns, in_listener) {
         if (!is_client(c) || c->state >= CONN_ENDING) continue;
         (void)conn_subs_leave(c);
+        (void)shares_lift(c);
         c->moving = true;
         if (c->state != CONN_TLS) conn_timer_start(c, 2 * STEP_NS_MAX); /* In place of a ping. */
     }

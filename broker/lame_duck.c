@@ -60,7 +60,8 @@ static void lame_duck_step(struct env_timer *t)
     LIST_FOREACH (struct conn, c, &d->listener->conns, in_listener) {
         if (c->state >= CONN_ENDING || c->moving || leads_to_hub(c)) continue;
         bool acks = c->cid != d->next && conn_subs_leave(c);
-        if (sent || acks) next = c;
+        bool drains = c->cid != d->next && shares_lift(c);
+        if (sent || acks || drains) next = c;
         if (next != NULL) break;
         send_away(d, c);
         sent = true;

@@ -179,6 +179,7 @@ void shares_limit(struct conn *c, size_t bytes)
                                        user == NULL ? (struct rate_limit){0} : user->rate};
     if ((!is_limited(rates[0]) && !is_limited(rates[1])) || c->state >= CONN_ENDING) return;
     if (c->dialled) return; /* A hub would drop the link rather than wait for it. */
+    if (c->share.lifted) return;
     uint64_t now_ns = env_mono(c->listener->o.env).ns;
     uint64_t until_ns = now_ns;
     for (size_t i = 0; i < ARRAY_COUNT(rates); i++) {
@@ -194,6 +195,24 @@ void shares_limit(struct conn *c, size_t bytes)
     slow_receiver_paused(c->sender->conn);
     c->paused |= CONN_PAUSE_RATE;
     wheel_start(c->listener->wheel, &c->share.rate, (struct mono){until_ns});
+}
+
+bool shares_lift(struct conn *c)
+{
+    if (c->state != CONN_OPEN || c->account == NULL || !shares_is_limited(c)) return false;
+    c->share.lifted = true;
+    if ((c->paused & CONN_PAUSE_RATE) == 0) return false;
+    c->last = env_mono(c->listener->o.env); /* It is not quiet. */
+    wheel_start_in(c->listener->wheel, &c->share.rate, NS_PER_MS);
+    return true;
+}
+
+bool shares_is_draining(const struct listener *l)
+{
+    LIST_FOREACH (const struct conn, c, &l->conns, in_listener) {
+        if (c->share.lifted && c->paused != 0) return true;
+    }
+    return false;
 }
 
 bool shares_is_slowed(const struct conn *link)

@@ -23,6 +23,7 @@ struct conn_share {
     struct wheel_entry rate; /* The end of CONN_PAUSE_RATE. */
     struct mono slowed;      /* The time until which the hub reads this leaf link slowly. */
     uint64_t slowed_link;    /* The cid of the link in shares_wait_for, or 0. */
+    bool lifted;             /* See shares_lift. */
     /* The deliveries from other servers (slow_receiver.h); NULL if there were none. */
     struct slow_receiver *receiver;
 };
@@ -53,6 +54,11 @@ void shares_release(struct listener *l);
 bool shares_is_limited(const struct conn *c);
 /* Counts a published message against the rate limits, and pauses the connection if it is over. */
 void shares_limit(struct conn *c, size_t bytes);
+/* Ends the rate limits of a connection that a stopping node will close, so that its delayed input
+ * is not lost. Returns true if it was paused by them. */
+bool shares_lift(struct conn *c);
+/* Returns true while such a connection has input left. */
+bool shares_is_draining(const struct listener *l);
 /* Returns true if this node has dialled the leaf link, and the hub says that it slows the link. */
 bool shares_is_slowed(const struct conn *link);
 /* Returns true if the link is slowed and has a long queue. */

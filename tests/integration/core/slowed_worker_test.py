@@ -1,5 +1,7 @@
 """A worker's messages do not time out while a rate limit of another server than their consumer's slows it."""
 
+import signal
+
 import pytest
 
 import injection
@@ -7,6 +9,7 @@ from js_helpers import SECOND, consumer, info, make, messages, publish, sequence
 from servers import WAIT_S, eventually, free_port
 
 ACCOUNTS = """ping_interval: "24h"
+lame_duck_grace_period: "100ms"
 accounts {{
   A {{ {jetstream}
     users: [{{user: free, password: p}}, {{user: a, password: p, {worker}}}, {{user: link, password: p, {link}}}]
@@ -197,3 +200,34 @@ def test_a_client_cannot_pass_the_hubs_limit_with_reports(env):
     client.flush()
     assert len(client.errors) == 1 and "Permissions Violation" in str(client.errors)
     eventually(lambda: home.metric("nats_gannet_account_rate_pauses_total", account="A"), WAIT_S)
+
+
+def finish_jobs(node):
+    """Acknowledges all jobs, and returns the worker once the server has taken the first ack."""
+    worker = node.login("a")
+    jobs = worker.sub("work").take(JOBS, WAIT_S)
+    worker.send(b"".join(b"PUB %s 4\r\n+ACK\r\n" % job.reply.encode() for job in jobs))
+    eventually(lambda: node.json("/connz?user=a")["connections"][0]["in_msgs"])
+    return worker
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGUSR2], ids=["stop", "lame duck"])
+@pytest.mark.parametrize("place", ["front", "leaf", "no_jetstream", "home"])
+def test_a_server_that_stops_takes_the_acks_that_it_has_delayed(env, place, number):
+    home, away = start(env, place, worker="max_msgs_per_second: 1")
+    push_jobs(home, ack_wait=600 * SECOND).close()
+    node = home if place == "home" else away
+    with finish_jobs(node):
+        node.stop(number)
+    assert "FRONT-UNFINISHED" not in node.log()
+    if node is home:
+        home.start()
+    eventually(lambda: info(home.login("free"), "S", "C")["num_ack_pending"] == 0)
+
+
+def test_a_front_that_stops_warns_of_requests_that_the_hub_delays(env):
+    home, away = start(env, "front", worker=NO_LIMIT, link="max_msgs_per_second: 1")
+    push_jobs(home)
+    with finish_jobs(away):
+        away.stop()
+    assert "FRONT-UNFINISHED" in away.log()
