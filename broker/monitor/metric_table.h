@@ -24,6 +24,7 @@ enum metric_scope {
     SCOPE_CERTIFICATE,
     SCOPE_CONDITION,
     SCOPE_ACCOUNT,
+    SCOPE_RATES, /* The same accounts, and those without JetStream here that have a rate limit. */
     SCOPE_STREAM,
     SCOPE_MIRROR,
     SCOPE_SOURCE,

@@ -13,6 +13,7 @@
 #include "broker/monitor/metric_table.h"
 #include "broker/monitor/monitor.h"
 #include "cluster/net/tls_conf.h"
+#include "store/base/array.h"
 #include "store/base/json_in.h"
 
 #define ASSETS_MAX 2000 /* Streams, consumers and sources with samples of their own, each. */
@@ -33,6 +34,8 @@ struct metrics {
     bool surveyed;
     struct roster roster; /* As of the survey's end. */
     struct noted_account *accounts;
+    struct noted_account *limited; /* The accounts that only SCOPE_RATES has. */
+    size_t limited_count, limited_max;
     size_t assets_max; /* ASSETS_MAX, or 0 with by=account. */
     uint32_t streams[ASSETS_MAX], consumers[ASSETS_MAX];
     struct noted_source sources[ASSETS_MAX];
@@ -178,6 +181,15 @@ static enum pick pick_account(struct metrics *z, size_t n)
     return PICK_SAMPLE;
 }
 
+static enum pick pick_rates(struct metrics *z, size_t n)
+{
+    if (n < z->account_count) return pick_account(z, n);
+    if (n - z->account_count >= z->limited_count) return PICK_END;
+    z->in.account = z->limited[n - z->account_count].account;
+    label(z, "account", z->in.account->name);
+    return PICK_SAMPLE;
+}
+
 static enum pick pick_stream(struct metrics *z, size_t n)
 {
     if (n >= z->stream_count) return PICK_END;
@@ -226,6 +238,7 @@ static enum pick pick(struct metrics *z, const struct metric_group *group, size_
         [SCOPE_CONDITION] = pick_condition, [SCOPE_ACCOUNT] = pick_account,
         [SCOPE_STREAM] = pick_stream,       [SCOPE_MIRROR] = pick_copy,
         [SCOPE_SOURCE] = pick_copy,         [SCOPE_CONSUMER] = pick_consumer,
+        [SCOPE_RATES] = pick_rates,
     };
     static const struct account no_account;
     static const struct stream no_stream;
@@ -327,6 +340,17 @@ static void note_account(struct metrics *z, struct account *a)
     z->in.storage_bytes += n.storage_bytes;
 }
 
+static void note_limited(struct metrics *z)
+{
+    const struct broker_options *o = z->in.m->o;
+    for (struct account *a = NULL; (a = accounts_next(o->accounts, a)) != NULL;) {
+        bool limited = a->rate.msgs > 0 || a->rate.bytes > 0 || a->rate_pauses != 0;
+        if (!limited || (o->jetstream && a->jetstream)) continue;
+        ARRAY_ROOM(z->limited, z->limited_max, z->limited_count + 1, 4);
+        z->limited[z->limited_count++] = (struct noted_account){.account = a};
+    }
+}
+
 /* The survey visits an account before its streams and consumers. */
 static struct metric_sums *current_sums(struct metrics *z)
 {
@@ -386,6 +410,7 @@ static void metrics_free(struct answer_rest *rest)
     findings_close(&z->survey.findings);
     writer_free(&z->labels);
     free(z->accounts);
+    free(z->limited);
     free(z);
 }
 
@@ -400,6 +425,7 @@ int metrics_answer(struct monitor *m, struct monitor_query *q, struct json_out *
     z->rest = (struct answer_rest){.step = metrics_step, .free = metrics_free};
     z->in = (struct metric_input){.m = m, .survey = &z->survey, .roster = &z->roster};
     survey_init(&z->survey, m);
+    note_limited(z);
     q->rest = &z->rest;
     return 200;
 }

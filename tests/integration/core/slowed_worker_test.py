@@ -80,6 +80,7 @@ def check_that_only_a_dropped_job_comes_again(admin, worker):
 def test_only_a_dropped_job_comes_again(env, place, user):
     home, away = start(env, place)
     check_that_only_a_dropped_job_comes_again(push_jobs(home), away.login(user))
+    assert away.metric("nats_gannet_account_rate_pauses_total", account=user.upper()) > 0
 
 
 def test_a_hub_between_two_leaves_slows_the_link_of_the_worker(env):
