@@ -33,9 +33,10 @@ static void broker_closed(struct env_defer *d)
     void *ctx = b->close_ctx;
     b->tracer.router = NULL;
     if (front_figures(b->front).waiting_bytes != 0)
-        LOG_CODE(WRN, LOG_FRONT_UNFINISHED,
-                 "The front stops with %llu requests that the hub has not completed; they may be lost",
-                 (unsigned long long)front_figures(b->front).waiting);
+        LOG_CODE(
+            WRN, LOG_FRONT_UNFINISHED,
+            "The front stops with %llu requests that the hub has not completed; they may be lost",
+            (unsigned long long)front_figures(b->front).waiting);
     front_free(b->front);
     loss_free(b->loss);
     b->loss = NULL;

@@ -17,8 +17,8 @@
 #define PERIODS_HELD 3 /* A report holds for this many times the period between reports. */
 #define PERIOD_NS_MIN (200 * NS_PER_MS)
 #define PERIOD_NS_MAX (SLOW_REPORT_HOLDS_NS_MAX / PERIODS_HELD)
-#define IDLE_PARTS 16    /* The period is a consumer's idle time divided by this. */
-#define RUN_BYTES 40 /* The most that a run takes in a report. */
+#define IDLE_PARTS 16 /* The period is a consumer's idle time divided by this. */
+#define RUN_BYTES 40  /* The most that a run takes in a report. */
 #define RUN_GROWS_NS (60 * NS_PER_S)
 #define SLOW_RUNS_MAX 8192      /* For one consumer of a connection. */
 #define SLOW_CONSUMERS_MAX 1024 /* For one connection. */

@@ -15,8 +15,8 @@ struct js_read {
      * reference. May be NULL. */
     const struct sender *after;
     log_index index; /* The commit index that its round has found. */
-    unsigned tries; /* times it met a damaged message */
-    uint64_t block; /* that must be read first; 0: any */
+    unsigned tries;  /* times it met a damaged message */
+    uint64_t block;  /* that must be read first; 0: any */
     uint8_t block_tries;
     stream_seq resume;            /* where its scan goes on; 0: it begins */
     struct store_prepare prepare; /* See api_prepare.h. */

@@ -38,7 +38,7 @@ def start(env, place, worker=LIMIT, link=NO_LIMIT, skips_time=False):
     if place == "no_jetstream":
         config = env.file("accounts.conf", ACCOUNTS.format(jetstream="jetstream: enabled", worker=worker, link=link))
         home, _, away = env.cluster(3, "-c", config, start=False)
-        away.jetstream = False
+        away.monitored().jetstream = False
     elif place == "hub":
         away, home = server("away", "away", listens), server("home", "home", dials)
     elif place == "other_leaf":
