@@ -112,9 +112,17 @@ static int64_t sim_wall_ns(struct env *env)
     return SIM_WALL_START_NS + (int64_t)e->sim->now_ns + e->wall_skew_ns;
 }
 
+/* A node's id comes from its clock and 16 random bits (boots_new_incarnation). Unlike real nodes,
+ * these all start in the same nanosecond, so those bits must not repeat in it. */
 static uint64_t sim_env_random(struct env *env)
 {
-    return sim_random(self(env)->sim);
+    struct sim *s = self(env)->sim;
+    uint64_t value = sim_random(s);
+    if (s->now_ns != 0) return value;
+    for (unsigned tries = 0; tries < UINT16_MAX && s->drawn_at_start[(uint16_t)value]; tries++)
+        value++;
+    s->drawn_at_start[(uint16_t)value] = true;
+    return value;
 }
 
 static void timer_run(struct sim_event *event)

@@ -27,6 +27,7 @@ struct sim {
     struct sim_event **heap;
     size_t count, max;
     bool trace, stop;
+    bool drawn_at_start[UINT16_MAX + 1]; /* See sim_env_random. */
     bool skewed; /* some node was given another state */
     bool rotted; /* A fault has changed or deleted a file. */
     bool restored; /* A disk was put back from a snapshot. */
