@@ -390,6 +390,15 @@ void propose_check(struct group *g)
 
 /* ---- as leader: into entries ---- */
 
+/* Notes where a batch is if it is the first of a peer's start (read_ask.first_batch). Returns that
+ * peer, or NULL. */
+static struct peer *note_first_batch(struct group *g, struct batch_header h, log_index index)
+{
+    struct peer *peer = h.number == 1 ? group_peer(g, h.node) : NULL;
+    if (peer != NULL) peer->ask.first_batch = index;
+    return peer;
+}
+
 /* Only in the term that its node meant: what it gave to us while we didn't lead is lost, and it
  * would go on behind that. With the term it sees that we lead now, and starts with its oldest. */
 int propose_forwarded(struct group *g,
@@ -407,6 +416,8 @@ int propose_forwarded(struct group *g,
     if (!core_peek_member(g->raft, from)) return E_DENIED;
     if (!core_peek_leads(g->raft) || term != core_peek_term(g->raft)) return 0;
     if (!origins_take(&g->propose.origins, from, h.incarnation, h.number, first)) return 0;
+    struct peer *starter = note_first_batch(g, h, UINT64_MAX);
+    if (starter != NULL) starter->ask.relinked = false;
     tell(g, batch.at, batch.bytes);
     pack_add(g, slice_ref(batch), false);
     return 0;
@@ -417,6 +428,8 @@ void propose_leadership(struct group *g)
     struct propose *p = &g->propose;
     pack_clear(p); /* forwarded ones come again from their nodes, ours are kept */
     origins_clear(&p->origins);
+    LIST_FOREACH (struct peer, peer, &g->peers, node)
+        peer->ask.first_batch = 0;
     p->sent_to = 0;
     g->clock.stamped_at.ns = 0; /* The time since an earlier term's entry isn't ours to add. */
 }
@@ -447,6 +460,8 @@ static struct slice entry_build(struct group *g)
     LIST_FOREACH_SAFE (struct packed, k, &p->pack, node) {
         struct text body = body_of(k);
         if (bytes + body.bytes > room) break;
+        struct reader r = reader_of(body.at, body.bytes);
+        (void)note_first_batch(g, entry_header_get_batch(&r), core_peek_last(g->raft) + 1);
         memcpy(payload.at + bytes, body.at, body.bytes);
         bytes += body.bytes;
         pack_remove(p, k);

@@ -219,6 +219,9 @@ static void ask_received(struct group *g, struct peer *p, const struct rpc *m)
 {
     if (!core_peek_leads(g->raft)) return; /* it asks again */
     if (p->ask.state != READ_ASK_NONE && p->ask.number == m->number) return; /* it did */
+    /* A node on a restored volume learns from its first read whether a start that it has forgotten
+     * had the same count. So that read must see such a start's first batch. The node asks again. */
+    if (p->ask.relinked && p->ask.first_batch > core_peek_commit(g->raft)) return;
     size_t yes = (size_t)core_peek_voter(g->raft, g->self) + core_peek_voter(g->raft, p->id);
     bool enough = yes > core_peek_voters(g->raft) / 2 || BUG(READ_ASKER_SUFFICES);
     if (m->type == RPC_READ_ASK && enough && own_term_committed(g)) {

@@ -26,6 +26,10 @@ struct read_ask {
     enum read_ask_state { READ_ASK_NONE, READ_ASK_WAITS, READ_ASK_ASKED } state;
     bool wants_lease;
     uint8_t answer; /* The flags of this peer's answer to our round. */
+    /* The entry with the first batch of the peer's latest start, if this leader has taken that
+     * batch, and else 0. UINT64_MAX while the batch waits for an entry. */
+    log_index first_batch;
+    bool relinked; /* The peer has connected again since it sent that batch. */
 };
 
 void read_index_init(struct group *g);
