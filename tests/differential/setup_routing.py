@@ -158,6 +158,20 @@ def maps_for_denied_link(site: Site) -> bool:
     )
 
 
+def renames_for_denied_link(site: Site) -> bool:
+    """Returns whether an account has an import with a prefix, and a login of links that may not get some subject."""
+    return any(
+        any("prefix" in each for each in site.account(name).get("imports", ()))
+        and "subscribe" in site.user(name, "link").get("permissions", {})
+        for name in ACCOUNTS
+    )
+
+
+def exceeds_limit_of_other_leaf(world: World, at: str, size: int) -> bool:
+    leaves = [site for name, site in world.sites.items() if name not in ("hub", at) and "B" in site.linked]
+    return any(size > site.account("B").get("limits", {}).get("max_payload", size) for site in leaves)
+
+
 @feature(
     2,
     at=PLACE,
@@ -212,6 +226,10 @@ def probe(
             return None  # A nats-server sends a mapped message back over its link if a group subscribes there.
         if at != "hub" and maps_for_denied_link(world.sites["hub"]):
             return None  # Only Gannet applies a link's deny to the mapped subject too (leaf-nodes.md).
+        if len(world.sites) > 1 and renames_for_denied_link(world.sites["hub"]):
+            return None  # A nats-server may apply the deny to the exporter's subject too (leaf-nodes.md).
+        if exceeds_limit_of_other_leaf(world, at, size):
+            return None  # A nats-server closes its link to the hub, and Gannet takes the message (leaf-nodes.md).
         if readers == "group" and len(set(imports)) < len(imports):
             return None  # Both sides of a link import it, and a group is not one across an import (compatibility.md).
         return dict(got) | {"answered": any(message.data for message in answers.msgs)}
