@@ -150,6 +150,7 @@ static void open_router(struct broker *b)
                                 .server = on_trace_server,
                                 .client = on_trace_client,
                                 .ctx = b};
+    list_init(&b->tracer.open);
     const struct imports_options io = {.env = b->o->env,
                                        .router = b->router,
                                        .ingress = &b->ingress,

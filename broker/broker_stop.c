@@ -31,7 +31,8 @@ static void broker_closed(struct env_defer *d)
     struct broker *b = CONTAINER_OF(d, struct broker, closed);
     void (*done)(void *) = b->close_done;
     void *ctx = b->close_ctx;
-    b->tracer.router = NULL;
+    b->ingress.tracer = NULL;
+    trace_stop_all(&b->tracer);
     if (front_figures(b->front).waiting_bytes != 0)
         LOG_CODE(
             WRN, LOG_FRONT_UNFINISHED,

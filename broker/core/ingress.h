@@ -17,7 +17,7 @@ struct tracer;
 struct ingress {
     const struct broker_options *o;
     struct router *router;
-    const struct tracer *tracer; /* NULL: messages are not traced. */
+    struct tracer *tracer; /* NULL: messages are not traced. */
     /* Takes a request that had no subscriber. Returns true if it will answer later. May be NULL. */
     bool (*nobody)(void *ctx, const struct message *m);
     void *ctx;

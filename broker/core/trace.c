@@ -19,7 +19,8 @@
 enum trace_kind { TRACE_CLIENT = 0, TRACE_NODE = 1, TRACE_LINK = 4 }; /* as connections are numbered */
 
 struct trace {
-    const struct tracer *tracer;
+    const struct tracer *tracer; /* NULL after trace_stop_all. */
+    struct list_node in_tracer;
     struct account *account;
     unsigned refs;
     bool only;
@@ -100,7 +101,8 @@ static void put_request(struct json_out *j, const struct message *m, const char 
 
 static bool event(struct trace *t, const char *type)
 {
-    if (t == NULL || json_out_all(&t->events).bytes > TRACE_EVENT_BYTES) return false;
+    if (t == NULL || t->tracer == NULL) return false;
+    if (json_out_all(&t->events).bytes > TRACE_EVENT_BYTES) return false;
     json_out_object(&t->events, NULL);
     json_out_string(&t->events, "type", type);
     json_out_time(&t->events, "ts", env_wall_ns(t->tracer->env));
@@ -196,13 +198,20 @@ bool trace_reports_to(const struct trace *t, const struct account *a)
 
 /* ---- life ---- */
 
-struct trace *trace_new(const struct tracer *t,
+void trace_stop_all(struct tracer *tracer)
+{
+    LIST_DRAIN (struct trace, t, &tracer->open, in_tracer)
+        t->tracer = NULL;
+}
+
+struct trace *trace_new(struct tracer *t,
                         const struct message *m,
                         struct text dest,
                         const struct trace_origin *from)
 {
     struct trace *out = check_alloc(sizeof *out + dest.bytes);
     out->tracer = t;
+    list_push_back(&t->open, &out->in_tracer);
     out->account = m->account;
     out->refs = 1;
     out->only = trace_dest(m->header).bytes != 0 && trace_wants_only(m->header);
@@ -251,7 +260,8 @@ struct trace *trace_ref(struct trace *t)
 void trace_release(struct trace *t)
 {
     if (t == NULL || --t->refs != 0) return;
-    if (t->tracer->router != NULL) send(t);
+    if (t->tracer != NULL) send(t);
+    list_remove(&t->in_tracer);
     json_out_free(&t->request);
     json_out_free(&t->events);
     writer_free(&t->subject);

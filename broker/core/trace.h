@@ -16,7 +16,7 @@
 
 struct trace;
 
-/* One of a node. Its router is NULL from when the broker stops: nothing is sent then. */
+/* One of a node. */
 struct tracer {
     struct env *env;
     struct router *router;
@@ -24,7 +24,11 @@ struct tracer {
     /* Writes "cid" and "name". */
     void (*client)(void *ctx, const struct conn *c, struct json_out *j);
     void *ctx;
+    struct list open; /* The traces that are not sent yet. */
 };
+/* Call it before the tracer is freed. The open traces note and send nothing from then on. */
+void trace_stop_all(struct tracer *tracer);
+
 /* Where the message came in: from a client, or from the server `peer`. That is another node if
  * there is a hop, and otherwise the other side of a link. */
 struct trace_origin {
@@ -41,7 +45,7 @@ bool trace_wants_only(struct text header);
 bool trace_has_parent(struct text header);
 
 /* Copies what it needs of the message; the caller's reference is the first. */
-struct trace *trace_new(const struct tracer *t,
+struct trace *trace_new(struct tracer *t,
                         const struct message *m,
                         struct text dest,
                         const struct trace_origin *from);
