@@ -170,7 +170,7 @@ size_t group_peers(const struct group *g, struct group_peer_status *out, size_t 
  * Commands gather in this node's open batch until the end of the loop's turn; then the batch goes
  * to the leader, wherever it is, and is sent again to the next one until it is applied: once, in
  * order. There is no error: the callback comes with the state machine's result, when this node
- * applied it; or never, if the group closes. propose_open gives a writer with room for `bytes`;
+ * applied it; or from propose_abandon. propose_open gives a writer with room for `bytes`;
  * write one whole command, then close it. Nothing else may be called between the two. */
 struct proposal {
     struct list_node node;

@@ -35,6 +35,12 @@ void pieces_free(struct group *g)
     }
 }
 
+void pieces_take_proposals(struct group *g, struct list *to)
+{
+    LIST_FOREACH (struct piece, piece, &g->pieces.queue, node)
+        list_splice(to, &piece->proposal);
+}
+
 void pieces_add(struct group *g, struct text command, struct proposal *proposal)
 {
     struct piece *piece = check_alloc(sizeof *piece + command.bytes);

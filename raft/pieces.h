@@ -33,6 +33,8 @@ struct pieces_peer {
 
 void pieces_init(struct group *g);
 void pieces_free(struct group *g);
+/* Moves the proposals of the queued pieces to the end of `to`. */
+void pieces_take_proposals(struct group *g, struct list *to);
 /* Queues a copy of an encoded command. `proposal` may be NULL. */
 void pieces_add(struct group *g, struct text command, struct proposal *proposal);
 /* Reports progress to peers and proposes the next piece. Call it before propose_turn. */

@@ -94,6 +94,20 @@ static void pack_clear(struct propose *p)
         pack_remove(p, CONTAINER_OF(list_first(&p->pack), struct packed, node));
 }
 
+void propose_abandon(struct group *g, const void *result)
+{
+    struct propose *p = &g->propose;
+    struct list waiting;
+    list_init(&waiting);
+    if (p->applying != NULL) list_splice(&waiting, &p->applying->proposals);
+    LIST_FOREACH (struct batch, batch, &p->kept, node)
+        list_splice(&waiting, &batch->proposals);
+    list_splice(&waiting, &p->open);
+    pieces_take_proposals(g, &waiting);
+    LIST_DRAIN (struct proposal, proposal, &waiting, node)
+        proposal->done(proposal, result);
+}
+
 void propose_free(struct group *g)
 {
     struct propose *p = &g->propose;

@@ -38,6 +38,9 @@ struct propose {
 };
 
 void propose_init(struct group *g);
+/* Before group_close: gives `result` to each proposal that still waits, so that its owner can free
+ * it. Other nodes may yet apply these commands, so no client may hear the result. */
+void propose_abandon(struct group *g, const void *result);
 void propose_free(struct group *g);
 /* A batch forwarded by another node, for the leader of a term; E_MALFORMED. */
 NODISCARD int

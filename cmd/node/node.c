@@ -10,6 +10,7 @@
 #include "cluster/recovery/reserve.h"
 #include "cmd/node/node_impl.h"
 #include "raft/membership.h"
+#include "raft/propose.h"
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
@@ -499,7 +500,11 @@ static void stop_flushed(void *ctx, struct store_at at)
     repair_free(n->repair);
     digest_watch_free(n->digests);
     n->digests = NULL;
-    if (n->group != NULL) group_close(n->group);
+    if (n->group != NULL) {
+        propose_abandon(n->group,
+                        &(struct apply_result){.error = JS_CLUSTER_NOT_AVAILABLE, .detail = ""});
+        group_close(n->group);
+    }
     n->group = NULL;
     node_catchup_stop(n->catchup);
     if (n->cluster != NULL) {
