@@ -523,7 +523,7 @@ void group_peer_up(struct group *g, node_id peer)
     peer_stream_reset(p);
     propose_link(g, peer);
     p->ask.state = READ_ASK_NONE;
-    p->ask.relinked = true;
+    propose_relinked(g, p);
     g->catchup.claimed = 0;
     if (group_running(g)) catchup_peer_up(g, p);
     p->answer = ELECTION_NO_GRANT;

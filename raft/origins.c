@@ -26,6 +26,11 @@ static struct origin *row_of(struct origins *o, node_id node)
     return &o->rows[o->count++];
 }
 
+void origins_forget(struct origins *o, node_id node)
+{
+    *row_of(o, node) = (struct origin){.node = node};
+}
+
 bool origins_take(struct origins *o,
                   node_id node,
                   uint64_t incarnation,

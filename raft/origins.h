@@ -17,6 +17,8 @@ struct origins {
 };
 
 void origins_clear(struct origins *o); /* a new term */
+/* The node starts again with its oldest batch, as in a new term. */
+void origins_forget(struct origins *o, node_id node);
 void origins_free(struct origins *o);
 /* May this batch go into the log now? Notes it. It must be next, or, when entries of earlier terms
  * brought more of its origin's batches than we were given in this one, the first that isn't applied

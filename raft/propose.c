@@ -80,6 +80,13 @@ static struct text body_of(const struct packed *k)
     return (struct text){.at = (const char *)k->bytes.at + skip, .bytes = k->bytes.bytes - skip};
 }
 
+static struct batch_header header_of(const struct packed *k)
+{
+    struct text body = body_of(k);
+    struct reader r = reader_of(body.at, body.bytes);
+    return entry_header_get_batch(&r);
+}
+
 static void pack_remove(struct propose *p, struct packed *k)
 {
     p->pack_bytes -= body_of(k).bytes;
@@ -437,6 +444,18 @@ int propose_forwarded(struct group *g,
     return 0;
 }
 
+void propose_relinked(struct group *g, struct peer *peer)
+{
+    struct propose *p = &g->propose;
+    peer->ask.relinked = true;
+    if (peer->ask.first_batch != UINT64_MAX) return;
+    peer->ask.first_batch = 0;
+    origins_forget(&p->origins, peer->id);
+    LIST_FOREACH_SAFE (struct packed, k, &p->pack, node) {
+        if (header_of(k).node == peer->id) pack_remove(p, k);
+    }
+}
+
 void propose_leadership(struct group *g)
 {
     struct propose *p = &g->propose;
@@ -474,8 +493,7 @@ static struct slice entry_build(struct group *g)
     LIST_FOREACH_SAFE (struct packed, k, &p->pack, node) {
         struct text body = body_of(k);
         if (bytes + body.bytes > room) break;
-        struct reader r = reader_of(body.at, body.bytes);
-        (void)note_first_batch(g, entry_header_get_batch(&r), core_peek_last(g->raft) + 1);
+        (void)note_first_batch(g, header_of(k), core_peek_last(g->raft) + 1);
         memcpy(payload.at + bytes, body.at, body.bytes);
         bytes += body.bytes;
         pack_remove(p, k);

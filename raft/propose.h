@@ -9,6 +9,7 @@
 #include "store/base/entry_header.h"
 
 struct batch;
+struct peer;
 
 struct propose {
     struct writer writer; /* the open batch, its heads' room in front */
@@ -57,6 +58,10 @@ void propose_account(struct group *g, uint32_t account);
 void propose_turn(struct group *g);
 /* The link to a peer went down or came up: what it was given may be lost. */
 void propose_link(struct group *g, node_id peer);
+/* A peer has connected again, so its reads wait for its first batch (read_ask.first_batch). If that
+ * is in no entry yet, the leader drops the peer's batches instead, because a pause could keep them
+ * waiting. A peer that has not restarted sends them again. */
+void propose_relinked(struct group *g, struct peer *peer);
 /* We lead, in a new term; or no longer. */
 void propose_leadership(struct group *g);
 /* The state machine has applied one entry. */

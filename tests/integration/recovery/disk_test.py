@@ -129,7 +129,7 @@ def test_full_disks_in_a_cluster(env):
     on_disks(env, disks.SmallDisk, lambda nodes, own: one_full_then_all(nodes, [d.folder for d in own]))
 
 
-def no_byte_left(nodes, own):
+def fill_until_the_log_pauses(nodes, own):
     make(nodes[0], allow_direct=True)
     client, acked = nodes[0].client(), {}
     publish(nodes[0], acked, 5)
@@ -141,6 +141,29 @@ def no_byte_left(nodes, own):
     except Timeout:
         pass
     assert "no disk space is left for the Raft log" in nodes[0].log()
+    return acked
+
+
+def restarts_with_a_waiting_write(nodes, own):
+    acked = fill_until_the_log_pauses(nodes, own)
+    follower, _ = follower_of(nodes)
+    client = follower.restart().client()
+    client.pub("$JS.API.STREAM.PURGE.S", b'{"seq": 1}', "unheard")
+    client.flush()
+    holds_all(follower, acked)
+    holds_all(follower.restart(), acked)
+    for disk in own:
+        disks.free(disk.folder)
+    publish(follower, acked, 5)
+    holds_all(follower, acked)
+
+
+def test_a_node_reads_after_a_restart_while_its_first_write_waits_for_disk_space(env):
+    on_disks(env, disks.SmallDisk, restarts_with_a_waiting_write)
+
+
+def no_byte_left(nodes, own):
+    acked = fill_until_the_log_pauses(nodes, own)
     name = nodes[1].client().api("STREAM.INFO.S")["cluster"]["leader"]
     leader = next(n for n in nodes if n.name == name)
     leader.kill()
