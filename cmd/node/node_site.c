@@ -160,15 +160,17 @@ static void take_over(struct node *n)
 static void fail_over(struct node *n, const struct others *o)
 {
     bool majority_is_lost = o->self_is_member && n->site.lonely_looks >= LONELY_LOOKS;
+    bool majority_runs =
+        hears_majority(o) && env_mono(n->o.env).ns - n->site.asked.ns > PATIENCE_NS;
     /* After a failover the main site gets votes again, and may then be lost a second time. */
     if (n->site.failover_epoch != 0 && !majority_is_lost) {
-        bool serves = n->listen.open && group_leader(n->group) != 0 && hears_majority(o);
-        if (serves) answer(n, NODE_SITE_DONE, n->site.report);
+        bool serves = n->listen.open && group_leader(n->group) != 0;
+        if (serves && (o->voters == 0 || majority_runs)) answer(n, NODE_SITE_DONE, n->site.report);
     } else if (!o->self_is_member || n->life.phase != PHASE_SERVING) {
         answer(n, NODE_SITE_REFUSED, "this node has no complete copy of the data; see its log");
     } else if (majority_is_lost || o->voters == 0) {
         take_over(n);
-    } else if (hears_majority(o) && env_mono(n->o.env).ns - n->site.asked.ns > PATIENCE_NS) {
+    } else if (majority_runs) {
         answer(n, NODE_SITE_REFUSED, "a majority of the main site's voters runs; stop them first");
     }
 }
