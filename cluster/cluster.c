@@ -72,7 +72,7 @@ static void on_bye(struct link *l, const struct frame *f)
     if (h.kind != HELLO_BYE && !outdated) return;
     bool believed = outdated && greeter_is_trusted(l) && !l->peer->pub.bystander;
     peer_drop(l->peer, h.reason, h.reason == REASON_STOPPING);
-    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0, NULL, 0);
+    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, NULL);
 }
 
 static void on_info(struct cluster *c, struct peer *p, struct slice body)
@@ -176,8 +176,7 @@ struct hello cluster_hello(const struct cluster *c)
         .client_urls = text_of(c->o.client_urls),
         .listen = text_of(c->listen),
     };
-    if (h.epoch > 1 && c->o.epoch_members != NULL)
-        h.member_count = (uint8_t)c->o.epoch_members(c->o.ctx, h.members, ARRAY_COUNT(h.members));
+    if (h.epoch > 1 && c->o.describe_epoch != NULL) c->o.describe_epoch(c->o.ctx, &h);
     return h;
 }
 

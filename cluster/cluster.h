@@ -53,6 +53,7 @@ struct cluster_route {
     char host[256];
     int port;
 };
+struct hello;
 struct cluster_options {
     struct env *env;
     struct net *net;
@@ -84,11 +85,11 @@ struct cluster_options {
     /* Grows each time that a cluster is recovered without most of its members (raft/salvage.h); 0: this node
      * has no data. Nodes of two epochs aren't linked. NULL: always 0. */
     uint32_t (*epoch)(void *ctx);
-    /* That peer's cluster was recovered after ours. 0: our data is an older copy of what we had, and peers
-     * know. May be NULL. */
-    void (*on_left)(void *ctx, node_id peer, const node_id *its_members, size_t count);
-    /* Lists the members of this node's epoch for its greeting, and returns their number. May be NULL. */
-    size_t (*epoch_members)(void *ctx, node_id *out, size_t max);
+    /* That peer's cluster was recovered after ours; the texts of its greeting are no longer valid. No peer:
+     * our data is an older copy of what we had, and peers know. May be NULL. */
+    void (*on_left)(void *ctx, const struct hello *peer);
+    /* Sets members, member_count and failover in this node's greeting. May be NULL. */
+    void (*describe_epoch)(void *ctx, struct hello *h);
     void *ctx;
 };
 NODISCARD int cluster_open(const struct cluster_options *o, struct cluster **out);

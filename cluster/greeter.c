@@ -237,6 +237,7 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
 {
     struct cluster *c = l->cluster;
     struct hello from = *h; /* The link that holds it may end. */
+    from.failover = h->failover && greeter_is_trusted(l);
     bool fenced = v.fenced && greeter_is_trusted(l);
     if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
     /* The older process of a name learns that from our greeting, not from a bare refusal. */
@@ -247,7 +248,7 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
     if (!v.left || c->o.on_left == NULL) return;
     /* Just after a start, the group does not know yet which members are remote. */
     known_nodes_update(c->known_nodes, c->group);
-    c->o.on_left(c->o.ctx, from.id, from.members, from.member_count);
+    c->o.on_left(c->o.ctx, &from);
 }
 
 static void greeter_judge(struct link *l, const struct hello *h)
@@ -324,7 +325,7 @@ static void on_refuse(struct link *l, const struct hello *h)
     struct cluster *c = l->cluster;
     bool outdated = h->reason == REASON_OUTDATED && greeter_is_trusted(l);
     greeter_end(l, HELLO_BYE, h->reason);
-    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, 0, NULL, 0);
+    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, NULL);
 }
 
 void greeter_frame(struct link *l, const struct frame *f)

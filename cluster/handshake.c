@@ -52,9 +52,11 @@ static void greet_encode(struct writer *w, const struct hello *h)
     writer_u8(w, h->blind);
     writer_u8(w, h->remote);
     writer_u8(w, h->held_level);
-    if (h->member_count != 0) writer_u8(w, h->member_count);
+    if (h->member_count == 0) return;
+    writer_u8(w, h->member_count);
     for (size_t i = 0; i < h->member_count; i++)
         writer_u64(w, h->members[i]);
+    writer_u8(w, h->failover);
 }
 
 void handshake_encode(struct writer *w, const struct hello *h)
@@ -108,6 +110,7 @@ static int greet_decode(struct reader *r, struct hello *out)
         out->members[i] = reader_u64(&rest);
         out->member_count += !rest.bad;
     }
+    out->failover = members != 0 && members == out->member_count && reader_u8(&rest) == 1;
     if (out->id == 0 || out->name.bytes == 0 || out->link > HELLO_DATA) return E_MALFORMED;
     return r->bad ? E_MALFORMED : 0;
 }

@@ -78,6 +78,7 @@ struct hello {
      * epoch recognizes its own cluster, although the sender has joined since. */
     node_id members[HANDSHAKE_MEMBERS_MAX];
     uint8_t member_count;
+    bool failover; /* A failover began its epoch. Sent only with members. */
 };
 
 void handshake_encode(struct writer *w, const struct hello *h);

@@ -5,6 +5,9 @@
 #include "raft/core.h"
 #include "store/base/err.h"
 
+/* Set in every term of an epoch that a failover began. Elections never count this far. */
+#define FAILOVER_BIT ((log_term)1 << (SALVAGE_EPOCH_BITS - 1))
+
 struct salvage {
     struct env *env;
     struct log *log;
@@ -101,7 +104,13 @@ int salvage_majority(const struct salvage_options *o, log_index *last)
 int salvage_once(struct log *log, node_id self, uint32_t epoch)
 {
     log_term first = (log_term)(epoch - 1) << SALVAGE_EPOCH_BITS;
-    return log_term_at(log, log_last(log)) >= first ? 0 : append_alone(log, self, first);
+    if (log_term_at(log, log_last(log)) >= first) return 0;
+    return append_alone(log, self, first | FAILOVER_BIT);
+}
+
+bool group_epoch_is_failover(const struct group *g)
+{
+    return (log_term_at(g->log, log_last(g->log)) & FAILOVER_BIT) != 0;
 }
 
 bool group_log_in_epoch(const struct group *g)

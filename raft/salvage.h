@@ -22,10 +22,12 @@ NODISCARD int salvage_log(const struct salvage_options *o);
  * in a later epoch, so that whoever comes back is told (cluster_options.epoch). Only env, dir, identity and
  * self count; *last: the log's end until then. E_NOTFOUND: the node is no member. */
 NODISCARD int salvage_majority(const struct salvage_options *o, log_index *last);
-/* Does the same to an open log, without blocking, unless it already ends in this epoch (as
- * group_epoch counts) or a later one. E_NOTFOUND: the node is no member. */
+/* Does the same for a failover, to an open log and without blocking, unless the log already ends in
+ * this epoch (as group_epoch counts) or a later one. E_NOTFOUND: the node is no member. */
 NODISCARD int salvage_once(struct log *log, node_id self, uint32_t epoch);
 /* Returns false while a joining node has only entries, and so members, of an earlier epoch. */
 struct group;
 bool group_log_in_epoch(const struct group *g);
+/* Returns true if a failover began the epoch in which the log ends. */
+bool group_epoch_is_failover(const struct group *g);
 #define SALVAGE_EPOCH_BITS 32 /* epochs are the high half of terms: elections never get there */

@@ -387,32 +387,29 @@ static void give_up_leading_alone(struct node_life *l)
     l->restart(l->ctx);
 }
 
-void node_life_left(struct node_life *l,
-                    struct group *g,
-                    node_id peer,
-                    const node_id *its_members,
-                    size_t its_count)
+void node_life_left(struct node_life *l, struct group *g, const struct hello *peer)
 {
-    if (peer == 0 && sole_voter_is_self(g)) {
+    if (peer == NULL && sole_voter_is_self(g)) {
         give_up_leading_alone(l);
         return;
     }
     struct group_member members[LIMIT_VOTERS * 2];
     size_t count = group_members(g, members, ARRAY_COUNT(members));
-    bool known = peer == 0;
-    bool failover = false;
-    for (size_t i = 0; i < count; i++) {
-        bool shared = members[i].id == peer;
-        for (size_t k = 0; k < its_count; k++) {
-            shared = shared || members[i].id == its_members[k];
+    bool known = peer == NULL;
+    bool failover = peer != NULL && peer->failover;
+    for (size_t i = 0; peer != NULL && i < count; i++) {
+        bool shared = members[i].id == peer->id;
+        for (size_t k = 0; k < peer->member_count; k++) {
+            shared = shared || members[i].id == peer->members[k];
         }
         known = known || shared;
+        /* A remote node of version 0.3.0 does not announce its failover. */
         failover = failover || (shared && members[i].remote);
     }
     if (!known || l->restart == NULL || !(has_copies(l) || failover)) return;
     /* A failover fences even a main site that works: its clients have moved to the second site. */
     if (at_work(l, g) && !failover && !l->remote) {
-        if (!l->refusal_logged && peer != 0)
+        if (!l->refusal_logged && peer != NULL)
             LOG_CODE(ERR, LOG_MEMBER,
                      "A member was made a cluster of its own by `gannet salvage` while this "
                      "cluster works, and is refused. Empty its store folder and start it again");
@@ -420,9 +417,9 @@ void node_life_left(struct node_life *l,
         return;
     }
     LOG_CODE(ERR, LOG_MEMBER, "%s. The node quarantines its store and joins as a new member",
-             peer == 0  ? "This node's store was put back from an older copy"
-             : failover ? "The remote node has taken over the cluster"
-                        : "A peer reports that the cluster was recovered without this node");
+             peer == NULL ? "This node's store was put back from an older copy"
+             : failover   ? "The remote node has taken over the cluster"
+                          : "A peer reports that the cluster was recovered without this node");
     if (quarantine_give_up(&l->quarantine) == 0) l->restart(l->ctx);
 }
 

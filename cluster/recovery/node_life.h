@@ -11,6 +11,7 @@
  * A state that differs from the majority's counts as corrupt. Thread: loop. */
 #pragma once
 
+#include "cluster/handshake.h"
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
 #include "raft/group.h"
@@ -85,13 +86,9 @@ void node_life_unfit(struct node_life *l, struct group *g, const char *reason);
  * leadership changes. */
 void node_life_give_up(struct node_life *l, struct group *g);
 /* Quarantines the store and restarts, because `peer` was salvaged without this node
- * (raft/salvage.h) or, if peer is 0, because peers know of later starts of this store. A cluster
- * that has been working for a while refuses instead; a sole voter never does. */
-void node_life_left(struct node_life *l,
-                    struct group *g,
-                    node_id peer,
-                    const node_id *its_members,
-                    size_t its_count);
+ * (raft/salvage.h) or, if peer is NULL, because peers know of later starts of this store. Except
+ * after a failover, a cluster that has worked for a while refuses; a sole voter never does. */
+void node_life_left(struct node_life *l, struct group *g, const struct hello *peer);
 /* Restarts the node, which then deletes its store. The caller has checked that it holds no stream. */
 void node_life_delete_unused(struct node_life *l);
 /* Frees `bytes` for a checkpoint in the background: deletes quarantined stores, then the state that

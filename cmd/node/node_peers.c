@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/handshake.h"
 #include "cmd/node/node_impl.h"
 #include "raft/salvage.h"
 #include "store/base/err.h"
@@ -45,21 +46,21 @@ static uint32_t data_epoch(void *ctx)
     return n->group == NULL ? 0 : group_epoch(n->group);
 }
 
-static size_t epoch_members(void *ctx, node_id *out, size_t max)
+static void describe_epoch(void *ctx, struct hello *h)
 {
     struct node *n = ctx;
     struct group_member members[LIMIT_VOTERS * 2];
-    if (n->group == NULL || !group_log_in_epoch(n->group)) return 0;
+    if (n->group == NULL || !group_log_in_epoch(n->group)) return;
     size_t count = group_members(n->group, members, ARRAY_COUNT(members));
-    for (size_t i = 0; i < count && i < max; i++)
-        out[i] = members[i].id;
-    return count < max ? count : max;
+    for (size_t i = 0; i < count && i < ARRAY_COUNT(h->members); i++)
+        h->members[h->member_count++] = members[i].id;
+    h->failover = group_epoch_is_failover(n->group);
 }
 
-static void peer_left(void *ctx, node_id peer, const node_id *its_members, size_t count)
+static void peer_left(void *ctx, const struct hello *peer)
 {
     struct node *n = ctx;
-    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer, its_members, count);
+    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer);
 }
 
 static void invited(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
@@ -107,7 +108,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     co.on_fenced = peer_fenced;
     co.epoch = data_epoch;
     co.on_left = peer_left;
-    co.epoch_members = epoch_members;
+    co.describe_epoch = describe_epoch;
     co.ctx = n;
     int rc = cluster_open(&co, &n->cluster);
     if (rc != 0) {

@@ -64,10 +64,8 @@ static void on_fenced(void *ctx)
 {
     ((struct member *)ctx)->fenced++;
 }
-static void on_left(void *ctx, node_id peer, const node_id *members, size_t count)
+static void on_left(void *ctx, const struct hello *peer)
 {
-    (void)members;
-    (void)count;
     (void)peer;
     ((struct member *)ctx)->left++;
 }

@@ -10,6 +10,7 @@ import pytest
 
 import backups
 import certs
+import injection
 import js_helpers as js
 from ocis_service import ocis_node
 from servers import Cluster, eventually, free_port
@@ -140,6 +141,34 @@ def test_remote_node_fences_a_main_site_that_went_on_working(env):
     assert voters(far) == {"n1"}
 
 
+def test_repeated_failover_fences_a_main_site_that_went_on_working(env):
+    main, far = sites(env)
+    follow(main, far)
+    catch_up(main, far)
+    main.kill()
+    assert failover(far).returncode == 0
+    returned = Cluster(main[:2])
+    for node in returned:
+        injection.SkippedTime(node)
+    returned.start(wait=False)
+    eventually(lambda: voters(far) == {"far", "n1", "n2"}, 90, "the old site's votes")
+    with far.client() as client:
+        js.make(client, subjects=["s"])
+    far.publish(2)
+    assert failover(far).returncode == 0 and voters(far) == {"far", "n1", "n2"}, "a majority runs"
+    returned.send_signal(signal.SIGSTOP)
+    assert failover(far).returncode == 0 and voters(far) == {"far"}, "the voters were heard a moment ago"
+    far.stop()
+    returned.send_signal(signal.SIGCONT)
+    for node in returned:
+        node.faults.skip(20)  # A node that has only just started gives way to any recovered peer.
+    returned.wait_jetstream()
+    returned[0].publish(3)
+    far.start(wait=False)
+    eventually(lambda: voters(far) == {"far", "n1", "n2"}, 60, "the fenced site's votes")
+    assert [node.messages() for node in returned] == [2, 2]
+
+
 def test_failover_first_fetches_what_a_surviving_voter_has(env):
     main, far = sites(env)
     follow(main, far)
@@ -165,6 +194,7 @@ def test_any_member_of_the_new_cluster_fences_old_nodes(env):
     catch_up(main, far)
     for node in main:
         node.kill()
+    Path(main[1].store, "jetstream/log/peers").unlink(missing_ok=True)  # It forgets which member is remote.
     assert failover(far).returncode == 0
     main[0].start(wait=False)
     eventually(lambda: main[0].quarantined() and main[0].healthy(), 40, "the first node's return")
