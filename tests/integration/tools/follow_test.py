@@ -125,18 +125,21 @@ def test_a_node_keeps_its_log_for_an_absent_tool_for_an_hour(env, follower, minu
     client = login(node.start())
     client.api("STREAM.CREATE.S", {"name": "S"})
 
-    def first_entry():
-        return node.json("/raftz")["SYS"]["_meta_"]["wal"]["first_seq"]
+    def log():
+        return node.json("/raftz")["SYS"]["_meta_"]["wal"]
 
     follower.start([node])
     follower.moment()
     follower.stop()
-    first = first_entry()
+    eventually(lambda: node.json("/varz")["connections"] == 1, 30, "the end of the tool's last request")
+    first, archived = log()["first_seq"], log()["last_seq"]
     node.faults.skip(minutes * 60)
     for _ in range(600):  # A shorter log is not trimmed.
         client.js_pub("S", b"while the tool is absent")
     node.faults.skip(10, steps=10)  # The routine flush allows the trimming.
-    eventually(lambda: first_entry() > first, 30, "the trimming of the log")
+    # The backup's own flush already allows trimming up to the tool's position.
+    trimmed = first if spans == 1 else archived + 1
+    eventually(lambda: log()["first_seq"] > trimmed, 30, "the trimming of the log")
     client.api("STREAM.PURGE.S")
     follower.start([node])
     eventually(lambda: "purge " in follower.listing() or follower.listing().count("Any time") > 1, 60, every=0.2)
