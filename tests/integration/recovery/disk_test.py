@@ -148,9 +148,11 @@ def restarts_with_a_waiting_write(nodes, own):
     acked = fill_until_the_log_pauses(nodes, own)
     follower, _ = follower_of(nodes)
     client = follower.restart().client()
-    client.pub("$JS.API.STREAM.PURGE.S", b'{"seq": 1}', "unheard")
+    replies = client.sub("reply")
+    client.pub("$JS.API.STREAM.PURGE.S", b'{"seq": 1}', "reply")
     client.flush()
     holds_all(follower, acked)
+    assert replies.none(), "the write must still wait"
     holds_all(follower.restart(), acked)
     for disk in own:
         disks.free(disk.folder)
