@@ -61,7 +61,9 @@ def env(request):
     """Kills the servers of a test when it ends. A failed test leaves its logs and data in tests/out."""
     name = topic(request.node) + "." + request.node.name.removeprefix("test_")
     folder = TESTS / "out" / re.sub(r"[^\w.-]", "_", name)
-    shutil.rmtree(folder, ignore_errors=True)
+    if folder.exists():  # A later stage of the same run must not delete the logs of a failure.
+        shutil.rmtree(f"{folder}.previous", ignore_errors=True)
+        folder.rename(f"{folder}.previous")
     folder.mkdir(parents=True)
     test_env = runner.Env(os.path.abspath(request.config.option.server), str(folder))
     yield test_env
