@@ -360,6 +360,12 @@ void node_life_trim(struct node_life *l)
 /* Nodes that a salvage left out meet the salvaged one as soon as they start. */
 static bool at_work(const struct node_life *l, const struct group *g)
 {
+    struct group_member members[LIMIT_VOTERS * 2];
+    size_t count = group_members(g, members, ARRAY_COUNT(members));
+    for (size_t i = 0; i < count; i++) {
+        /* A node without a vote starts no election, so it still names a leader that is gone. */
+        if (members[i].id == group_leader(g) && members[i].away) return false;
+    }
     return group_leader(g) != 0 && env_mono(l->env).ns - l->opened.ns >= AT_WORK_NS;
 }
 
@@ -403,12 +409,12 @@ void node_life_left(struct node_life *l, struct group *g, const struct hello *pe
             shared = shared || members[i].id == peer->members[k];
         }
         known = known || shared;
-        /* A remote node of version 0.3.0 does not announce its failover. */
-        failover = failover || (shared && members[i].remote);
+        /* A remote node of version 0.3.0 announces neither its members nor its failover. */
+        failover = failover || (shared && members[i].remote && peer->member_count == 0);
     }
     if (!known || l->restart == NULL || !(has_copies(l) || failover)) return;
     /* A failover fences even a main site that works: its clients have moved to the second site. */
-    if (at_work(l, g) && !failover && !l->remote) {
+    if (at_work(l, g) && !failover) {
         if (!l->refusal_logged && peer != NULL)
             LOG_CODE(ERR, LOG_MEMBER,
                      "A member was made a cluster of its own by `gannet salvage` while this "

@@ -22,7 +22,6 @@ struct node_life {
     struct env *env;
     bool clustered;
     bool peers;                 /* Routes are configured, so other nodes may have the data. */
-    bool remote;                /* This node is at a second site. */
     void (*restart)(void *ctx); /* Restarts the process. NULL: not possible. */
     void *ctx;
     struct keyring_secrets secrets;

@@ -54,7 +54,8 @@ static void describe_epoch(void *ctx, struct hello *h)
     size_t count = group_members(n->group, members, ARRAY_COUNT(members));
     for (size_t i = 0; i < count && i < ARRAY_COUNT(h->members); i++)
         h->members[h->member_count++] = members[i].id;
-    h->failover = group_epoch_is_failover(n->group);
+    /* Version 0.3.0 recorded a failover only on the node that took over. */
+    h->failover = group_epoch_is_failover(n->group) || n->site.failover_epoch == h->epoch;
 }
 
 static void peer_left(void *ctx, const struct hello *peer)
@@ -98,7 +99,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     co.level = level_build.speaks;
     co.held_level = (uint8_t)n->o.broker.held_level;
     co.bystander = n->group == NULL;
-    co.remote = n->life.remote = node_site_is_remote(n);
+    co.remote = node_site_is_remote(n);
     co.known_nodes_dir = n->o.broker.jetstream ? log_dir : NULL;
     co.gate = n->o.broker.route_gate;
     co.client_urls = n->urls;

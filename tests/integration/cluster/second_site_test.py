@@ -169,6 +169,45 @@ def test_repeated_failover_fences_a_main_site_that_went_on_working(env):
     assert [node.messages() for node in returned] == [2, 2]
 
 
+def working_sites(env):
+    """Returns running sites whose nodes no longer count as just started."""
+    main, far = sites(env)
+    for node in (*main, far):
+        injection.SkippedTime(node)
+    follow(main, far)
+    for node in (*main, far):
+        node.faults.skip(20)
+    with main.wait_jetstream()[0].client() as client:
+        js.make(client, subjects=["s"])
+    catch_up(main, far)
+    return main, far
+
+
+@pytest.mark.parametrize("which", ["remote", "voter"])
+def test_both_sites_refuse_a_node_that_was_salvaged_while_they_work(env, which):
+    main, far = working_sites(env)
+    salvaged = far if which == "remote" else main.others(main.leader())[0]
+    rest = [node for node in (*main, far) if node is not salvaged]
+    salvaged.stop()
+    salvaged.salvage("--yes-i-lost-a-majority")
+    rest[0].publish(3)
+    eventually(lambda: all(node.healthy() for node in rest), 30, "a leader on all other nodes")
+    salvaged.start(wait=False)
+    for node in rest:
+        node.wait_log("while this cluster works, and is refused", 30)
+    assert not any(node.quarantined() for node in rest) and rest[0].messages() == 3
+
+
+def test_remote_node_follows_a_main_site_that_was_salvaged(env):
+    main, far = working_sites(env)
+    survivor = main.others(main.leader())[0]
+    main.send_signal(signal.SIGSTOP)  # The remote node sees no end of its leader's connection.
+    survivor.kill()
+    survivor.salvage("--yes-i-lost-a-majority")
+    survivor.start(wait=False)
+    eventually(lambda: roles(survivor).get("far") == "remote" and far.healthy(), 60, "the remote node's return")
+
+
 def test_failover_first_fetches_what_a_surviving_voter_has(env):
     main, far = sites(env)
     follow(main, far)
