@@ -99,7 +99,9 @@ enum {
     LEVEL_FRONT_NAMES = 6,      /* A session names its front until that says goodbye (session.h). */
     LEVEL_LEAVING = 6,          /* A node announces its planned stop (raft/membership.h). */
 
+    /* Version 0.5.0 */
+
     LEVEL_OLDEST_RELEASE = 3,
-    LEVEL_NEWEST = 6
+    LEVEL_NEWEST = 7
 };
 /* clang-format on */

@@ -460,7 +460,7 @@ def test_random_instants_come_back_across_a_change_of_the_feature_level(env, fol
             with contextlib.suppress(natsraw.ApiError):
                 draw.choice(actions)(name, f"{name}.{draw.randrange(4)}")
         instants.append((follower.moment(), picture(client)))
-    node.wait_log("Feature level 6")
+    node.wait_log(f"Feature level {env.level()}")
     [new] = backups.start(env, "new")
     target = login(new)
     for moment, expected in instants:

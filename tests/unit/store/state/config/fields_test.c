@@ -15,7 +15,7 @@
 
 /* The members and words that the latest release decodes, by struct. Extend this list only when a
  * release is made, and raise RELEASED_LEVEL with it. */
-#define RELEASED_LEVEL 5
+#define RELEASED_LEVEL 6
 static const char *const released[][2] = {
     {"stream_transform", " src dest "},
     {"stream_republish", " src dest headers_only "},
