@@ -82,7 +82,7 @@ static struct sim *running;
 static void judge(const char *line)
 {
     bool differs = !running->skewed && strstr(line, "(STATE-DIFFERS)") != NULL;
-    if (differs || strstr(line, "somebody waiting, but nothing in flight") != NULL)
+    if (differs || strstr(line, "(CONSUMER-STUCK)") != NULL)
         sim_fail(running, "%s", line);
     if (running->rotted || running->skewed) return;
     bool corrupt = strstr(line, "-CORRUPT") != NULL && !running->restored;
