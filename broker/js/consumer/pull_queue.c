@@ -186,14 +186,6 @@ static bool waiting_wants(const struct pull_waiting *w, const struct js_consumer
     return waiting_by_acks(w);
 }
 
-bool pull_queue_wanted(const struct js_consumer *jc)
-{
-    LIST_FOREACH (struct pull_waiting, waiting, &jc->leader.waiting, node_in_consumer) {
-        if (waiting_wants(waiting, jc)) return true;
-    }
-    return false;
-}
-
 /* Its timer may be a few ms late, and its client gone on: what it were sent would wait for nothing. */
 static bool waiting_late(const struct pull_waiting *w)
 {

@@ -58,8 +58,6 @@ void pull_queue_result(struct engine *e, const struct js_flight *f, uint64_t del
 void pull_queue_finish(struct pull_waiting *w, enum pull_end end);
 /* Nothing more can be served in this turn: no_wait requests end. */
 void pull_queue_settle(struct js_consumer *jc);
-/* Is somebody there who could be served now? */
-bool pull_queue_wanted(const struct js_consumer *jc);
 /* A request of the pinned client waits. */
 bool pull_queue_pinned(const struct js_consumer *jc);
 /* Nobody is pinned any more: requests of who was end. */

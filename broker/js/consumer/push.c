@@ -23,6 +23,7 @@
 #define PUSH_WINDOW_MIN (PUSH_WINDOW_MAX / 16)
 #define PUSH_ANSWER_BYTES 1024 /* The header of an answer to flow control has two numbers. */
 #define PUSH_BEHIND_NS (3 * NS_PER_S) /* a node that is stalled says so every second */
+#define PUSH_RETRY_NS (100 * NS_PER_MS)
 
 /* ---- interest ---- */
 
@@ -64,10 +65,12 @@ static size_t reachable_nodes(const struct js_consumer *jc, struct router_node n
     return count;
 }
 
-bool push_reachable(const struct js_consumer *jc)
+/* No event tells the leader that a silent node is heard again, so the consumer must look again. */
+static void retry_unreachable_nodes(struct js_consumer *jc)
 {
     struct router_node nodes[JS_NODES_MAX];
-    return reachable_nodes(jc, nodes) != 0;
+    if (reachable_nodes(jc, nodes) != push_nodes(jc, nodes, JS_NODES_MAX))
+        wheel_start_in(jc->engine->wheel, &jc->leader.pace, PUSH_RETRY_NS);
 }
 
 /* The sender of what goes to all: the lowest node with interest that can be reached. */
@@ -126,10 +129,13 @@ node_id push_target(struct js_consumer *jc, uint64_t count, uint64_t *share, str
 {
     bool turns = !jc->consumer->local && jc->consumer->config.deliver_group.bytes != 0;
     node_id node = turns ? push_turn(jc, count, share, &slot->holder) : push_sender(jc);
-    if (node == 0) return 0;
+    if (node != 0 && !turns) slot->holder = push_member(jc, node, 0).holder;
+    if (node == 0 || recall_is_silent(jc, slot->holder)) {
+        retry_unreachable_nodes(jc);
+        return 0;
+    }
     slot->request = engine_frames_boots(jc->engine, node);
-    if (!turns) slot->holder = push_member(jc, node, 0).holder;
-    return recall_is_silent(jc, slot->holder) ? 0 : node;
+    return node;
 }
 
 static void push_changed(struct router_watch *w)

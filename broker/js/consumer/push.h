@@ -9,7 +9,6 @@ void push_close(struct js_consumer *jc);
  */
 void push_reopen(struct js_consumer *jc);
 bool push_bound(const struct js_consumer *jc);
-bool push_reachable(const struct js_consumer *jc); /* and on a node that can be sent to */
 struct deliver_slot;
 /* Which node gets the next messages, and at most how many of `count`. 0: nobody. Sets the slot's
  * request and holder. */

@@ -3,21 +3,13 @@
  * violation is mended by starting over from what was applied. */
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver.h"
-#include "broker/js/consumer/pull_queue.h"
-#include "broker/js/consumer/push.h"
 #include "broker/js/consumer/watchdog.h"
 #include "store/base/logger.h"
 
 #define WATCHDOG_NS (2 * NS_PER_S)
 
-static bool watchdog_wanted(const struct js_consumer *jc)
-{
-    if (!jc->push) return pull_queue_wanted(jc);
-    return push_reachable(jc) && !push_stalled(jc);
-}
-
 /* Somebody could get something, and nothing is on its way. */
-static bool watchdog_stuck(const struct js_consumer *jc)
+static bool watchdog_stuck(struct js_consumer *jc)
 {
     if (!engine_decides(jc) || jc->leader.flight_count != 0 || list_linked(&jc->dirty))
         return false;
@@ -25,7 +17,8 @@ static bool watchdog_stuck(const struct js_consumer *jc)
     if (c->rate_limit_bps > 0 || c->replay_policy == REPLAY_ORIGINAL) return false;
     if (jc->leader.order != NULL && jc->unreadable) return false; /* Its position stands still. */
     if (deliver_available(jc) == 0 && !deliver_again(jc)) return false;
-    return !deliver_paused(jc) && watchdog_wanted(jc);
+    struct deliver_slot slot;
+    return !deliver_paused(jc) && deliver_target(jc, 1, &slot);
 }
 
 void watchdog_check(struct js_consumer *jc)
