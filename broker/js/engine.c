@@ -43,6 +43,7 @@
 #include "broker/js/common/policy_vote.h"
 #include "broker/js/stream/atomic.h"
 #include "broker/js/stream/copy.h"
+#include "broker/js/stream/early_acks.h"
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/hold.h"
 #include "broker/js/stream/new_subjects.h"
@@ -494,6 +495,7 @@ struct engine *engine_new(const struct engine_options *o)
     engine_read_init(e);
     deliver_ahead_init(e);
     hold_init(e);
+    early_acks_init(e);
     new_subjects_init(e);
     peer_messages_init(e);
     copy_init(e);

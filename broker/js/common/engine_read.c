@@ -29,6 +29,7 @@ struct engine_read_rounds {
     uint64_t wrote[WRITER_SLOTS];
     uint16_t writing[WRITER_SLOTS];
     size_t writing_count;
+    uint64_t round; /* See engine_read_round. */
 };
 
 struct read_batch {
@@ -151,6 +152,7 @@ void engine_read_turn(struct engine *e)
     while (all->writing_count != 0)
         all->wrote[all->writing[--all->writing_count]] = propose_newest(e->o.group);
     if ((list_empty(&e->reads) && list_empty(&all->consumers)) || is_being_founded(e)) return;
+    all->round++;
     list_init(&batches);
     if (!list_empty(&all->consumers))
         list_splice(&batch_after(e, &batches, 0)->consumers, &all->consumers);
@@ -173,6 +175,17 @@ void engine_read(struct js_account *ja, struct js_read *r)
     ja->read_bytes += r->bytes;
     list_push_back(&ja->engine->reads, &r->node);
     engine_wake(ja->engine);
+}
+
+void engine_read_grow(struct js_read *r, size_t bytes)
+{
+    r->bytes += bytes;
+    r->account->read_bytes += bytes;
+}
+
+uint64_t engine_read_round(const struct engine *e)
+{
+    return e->reading->round;
 }
 
 void engine_read_consumer(struct js_consumer *jc)

@@ -24,6 +24,10 @@ struct js_read {
 };
 void engine_read_init(struct engine *e);
 void engine_read(struct js_account *ja, struct js_read *r);
+/* Adds to the bytes of a read that has not ended. */
+void engine_read_grow(struct js_read *r, size_t bytes);
+/* Returns the number of the round that a new read would join. That round has not started yet. */
+uint64_t engine_read_round(const struct engine *e);
 /* Notes that a command of this sender is proposed in this event-loop iteration. NULL is harmless.
  */
 void engine_read_note_write(struct engine *e, const struct sender *from);

@@ -329,6 +329,7 @@ struct engine {
     struct suspend *suspend;
     struct unreadable_waits *cold;
     struct hold *hold;
+    struct early_acks *early_acks;
     struct new_subjects *new_subjects;
     struct peer_messages *peers;
     struct copies *copies;

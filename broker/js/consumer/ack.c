@@ -17,8 +17,7 @@
 #include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall.h"
-#include "broker/js/stream/engine_nobody.h"
-#include "broker/js/stream/hold.h"
+#include "broker/js/stream/early_acks.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
 #include "store/base/duration.h"
@@ -349,10 +348,10 @@ bool ack_deliver(struct js_account *ja, const struct message *m)
         return false;
     if (ack_replay(e, m)) return true;
     struct consumer *c = api_find_consumer(e, ja, s.stream, s.consumer);
-    if (c == NULL) return s.sseq != 0 && engine_nobody_ack(ja, m);
-    if (c->engine == NULL || stream_restoring(c->stream)) return false;
+    enum early_acks_verdict verdict = early_acks_judge(ja, m, &s, c, ack_deliver);
+    if (verdict != EARLY_ACKS_NOW) return verdict == EARLY_ACKS_LATER;
+    if (c == NULL || c->engine == NULL || stream_restoring(c->stream)) return false;
     struct js_consumer *jc = c->engine;
-    if (hold_came_before(e, jc->opened)) return false; /* It is for a former one of this name. */
     if (s.sseq == 0) {
         if (slow_report_is(m)) ack_extend_reported(jc, m->body);
         return true;

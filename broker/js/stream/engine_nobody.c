@@ -4,7 +4,6 @@
  * config says that there are others. */
 
 #include "broker/core/answers.h"
-#include "broker/core/imports.h"
 #include "broker/js/common/engine_read.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/engine_nobody.h"
@@ -21,7 +20,7 @@ void engine_nobody_say(struct engine *e, struct account *a, struct text to, stru
 }
 
 /* A leader may answer after a follower has, and a new one may not know yet what is committed. */
-static bool knows_all_streams(const struct engine *e)
+bool engine_nobody_knows_all(const struct engine *e)
 {
     return e->leads && e->read_at.ns >= e->leads_since.ns &&
            state_at(e->o.state).index >= group_committed(e->o.group);
@@ -33,20 +32,9 @@ bool engine_nobody(struct engine *e, const struct message *m)
     if (m->reply.bytes == 0) return hold_follower(e, m);
     bool asks = m->account->jetstream || m->account->links.import_count != 0;
     struct js_account *ja = m->account->engine;
-    if (!asks || ja == NULL || hold_is_releasing(e) || knows_all_streams(e)) return false;
+    if (!asks || ja == NULL || hold_is_releasing(e) || engine_nobody_knows_all(e)) return false;
     if (engine_read_full(ja)) return true;
     publish_find_orphans(e);
     hold_unheard(ja, m);
-    return true;
-}
-
-bool engine_nobody_ack(struct js_account *ja, const struct message *m)
-{
-    struct engine *e = ja->engine;
-    if (!e->started || e->o.cluster == NULL || !ja->account->jetstream) return false;
-    if (m->reply.bytes != 0 || hold_is_releasing(e) || knows_all_streams(e)) return false;
-    /* The acks for another account's consumers would all cost a read. */
-    if (engine_read_full(ja) || imports_has_service(e->o.router, m)) return false;
-    hold_early(ja, m);
     return true;
 }

@@ -11,6 +11,5 @@ void engine_nobody_say(struct engine *e, struct account *a, struct text to, stru
  * node a moment ago), then published again, or answered with 503. False: nobody is there, say so at
  * once. */
 bool engine_nobody(struct engine *e, const struct message *m);
-/* Holds an ack without a reply subject in the same way, since another node may have delivered for a
- * consumer that this node has not applied yet. Returns false if the ack is not held. */
-bool engine_nobody_ack(struct js_account *ja, const struct message *m);
+/* Returns whether this node has applied all that was acknowledged anywhere. */
+bool engine_nobody_knows_all(const struct engine *e);

@@ -17,7 +17,6 @@
 struct hold {
     struct map queues; /* By sender. */
     bool releasing;    /* A held message is being routed. */
-    log_index index;   /* The index of that message's read; 0 if it had none. */
 };
 
 struct hold_queue {
@@ -120,7 +119,6 @@ static void held_route(struct engine *e, const struct held *h)
     bool taken = false;
     if (!e->started || m->account == NULL || front_request_ended(m->request)) return;
     e->hold->releasing = true;
-    e->hold->index = h->read.index;
     if (h->unheard) {
         taken = router_publish(e->o.router, m) != 0;
     } else if (h->stream != NULL && h->stream->stream != NULL) {
@@ -171,11 +169,6 @@ void hold_init(struct engine *e)
 bool hold_is_releasing(const struct engine *e)
 {
     return e->hold->releasing;
-}
-
-bool hold_came_before(const struct engine *e, log_index index)
-{
-    return e->hold->releasing && e->hold->index != 0 && e->hold->index < index;
 }
 
 void hold_unheard(struct js_account *ja, const struct message *m)

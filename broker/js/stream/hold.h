@@ -16,12 +16,10 @@ struct held;
 void hold_init(struct engine *e);
 /* Returns true while a held message is being routed. */
 bool hold_is_releasing(const struct engine *e);
-/* Returns true while a held message is being routed that came before this entry was committed. */
-bool hold_came_before(const struct engine *e, log_index index);
 /* Holds a request that had no subscriber. `ja` is the account of the message. */
 void hold_unheard(struct js_account *ja, const struct message *m);
-/* Holds a message for a stream (new_subjects.h) or a consumer that this node has not applied yet.
- * Only the engine gets it later. */
+/* Holds a message for a stream (new_subjects.h) that this node has not applied yet. Only the engine
+ * gets it later. */
 void hold_early(struct js_account *ja, const struct message *m);
 /* Holds a message that had no subscriber and has no reply subject, such as the middle of a batch,
  * if earlier ones of its sender are held. Only streams get it later. Returns false otherwise. */

@@ -1,12 +1,13 @@
 """An ack counts even if it reaches a node before that node has applied its consumer's creation."""
 
+import signal
 import time
 
 import pytest
 
 import monitoring
 from js_helpers import SECOND, consumer, info, make, publish
-from servers import eventually
+from servers import WAIT_S, eventually
 
 
 @pytest.mark.parametrize("onlooker", [False, True], ids=["alone", "onlooker"])
@@ -50,3 +51,62 @@ def test_a_late_ack_does_not_count_for_the_next_consumer_of_that_name(env):
     for _ in range(2):  # The second one follows the ack in the log, if the ack was proposed.
         publish(worker, "s.load")
     assert info(creator, "S", "C")["num_ack_pending"] == 1
+
+
+def lag(slow, client):
+    slow.faults.set("sync_ms", 500)
+    publish(client, "s.load")
+
+
+@pytest.mark.parametrize("before", ["unused", "acked", "pending"])
+def test_a_follower_that_lags_behind_a_delete_and_a_create_keeps_the_acks(env, before):
+    leader, _, slow = monitoring.start(monitoring.cluster(env))
+    creator, worker = leader.client(), slow.client()
+    make(creator)
+    publish(worker, "s.job", 2)
+    consumer(worker, "S", "C", ack_wait=600 * SECOND)
+    for job in worker.fetch("S", "C", 2) if before != "unused" else ():
+        if before == "acked":
+            worker.double_ack(job)
+    lag(slow, creator)
+    creator.api("CONSUMER.DELETE.S.C")
+    consumer(creator, "S", "C", ack_wait=600 * SECOND)
+    first, second = creator.fetch("S", "C", 2)
+    confirmation = worker.sub(worker.new_inbox())
+    worker.ack(first)
+    worker.pub(second.reply, b"", confirmation.subject)
+    worker.flush()
+    slow.faults.set("sync_ms", 0)
+    assert confirmation.next(WAIT_S).status is None
+    eventually(lambda: info(creator, "S", "C")["num_ack_pending"] == 0, what="the acks")
+
+
+def test_no_ack_overtakes_one_that_a_lagging_follower_keeps(env):
+    leader, _, slow = monitoring.start(monitoring.cluster(env))
+    creator, worker = leader.client(), slow.client()
+    make(creator)
+    publish(worker, "s.job")
+    ends = worker.sub("$JS.EVENT.ADVISORY.CONSUMER.MSG_TERMINATED.>")
+    lag(slow, creator)
+    consumer(creator, "S", "C", ack_wait=600 * SECOND)
+    (job,) = creator.fetch("S", "C", 1)
+    time.sleep(0.6)  # The follower's second sync has begun. It covers the consumer, but not the next entry.
+    publish(creator, "s.load")
+    worker.ack(job, b"+TERM first")
+    while not ends.msgs:
+        worker.ack(job, b"+TERM later")
+        worker.flush()
+        time.sleep(0.02)
+    assert ends.next().json()["reason"] == "first"
+
+
+def test_many_acks_for_a_deleted_consumer_do_not_pause_their_connection(env):
+    leader, other, follower = monitoring.start(monitoring.cluster(env))
+    worker = follower.client()
+    make(worker)
+    for node in (leader, other):  # No read completes from now on.
+        node.send_signal(signal.SIGSTOP)
+    news = worker.sub("news")
+    worker.send(b"".join(b"PUB $JS.ACK.S.gone.1.%d.%d.1.0 0\r\n\r\n" % (n, n) for n in range(1, 50_000)))
+    worker.pub("news", b"read")
+    assert news.next(WAIT_S).data == b"read"
