@@ -59,7 +59,7 @@ endfunction()
 
 gannet_room(room_base store/base LINK lib::uv lib::jansson lib::http_parser lib::xxhash OpenSSL::Crypto Threads::Threads m)
 gannet_room(room_store store EXCEPT "base/|state/" LINK room_base lib::rocksdb)
-set(cxx_sources store/kv/rocks_cipher.cc store/kv/rocks_files.cc)
+set(cxx_sources store/kv/rocks_cipher.cc store/kv/rocks_files.cc store/kv/rocks_reads.cc)
 target_sources(room_store PRIVATE ${cxx_sources})
 # RocksDB's headers must be read as when the library was built, and a C program lacks the C++ part of UBSan.
 set_source_files_properties(${cxx_sources} PROPERTIES COMPILE_OPTIONS "-DNDEBUG;-fno-sanitize=undefined")

@@ -72,8 +72,9 @@ struct kv_ops {
      * earlier flush. */
     int (*flush)(struct kv *kv, enum kv_family family, bool wait);
 
-    /* A view as of now. bulk: many rows once, past the caches. A move returns false, and leaves
-     * *out as it is, if it finds no row. iter_next may only follow a move that found one. */
+    /* A view as of now. bulk: many rows once, past the caches; it may also show rows that a
+     * batch_del_range has deleted. A move returns false, and leaves *out as it is, if it finds no
+     * row or a read fails. iter_next may only follow a move that found one. */
     struct kv_iter *(*iter_new)(struct kv *kv, enum kv_family family, bool bulk);
     bool (*iter_seek)(struct kv_iter *it, struct text key, struct kv_row *out); /* first >= key */
     bool (*iter_seek_for_prev)(struct kv_iter *it, struct text key, struct kv_row *out); /* <= */

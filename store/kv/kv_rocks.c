@@ -19,6 +19,7 @@
 #include "store/kv/rocks_cipher.h"
 #include "store/kv/rocks_error.h"
 #include "store/kv/rocks_files.h"
+#include "store/kv/rocks_reads.h"
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
 #define OPEN_FILES_MAX 4096 /* a table that must be opened again makes a get 26 us instead of 8 */
@@ -51,6 +52,11 @@ struct kv_iter {
     size_t left_bytes_max;
     rocksdb_iterator_t *it;
     rocksdb_readoptions_t *options;
+    enum kv_family family;
+    bool hides_errors; /* It heeds range deletions (rocks_reads.h). */
+    bool read_failed;
+    uint64_t version; /* RocksDB's sequence number before the iterator was made. */
+    int rc;
 };
 
 static struct rocks *self(struct kv *kv)
@@ -99,8 +105,9 @@ static struct kv_file file_at(const rocksdb_livefiles_t *list, int i)
     return f;
 }
 
-/* Reads a family from `first` to `last`, or all of it if those are NULL, including deleted keys. */
-static int read_through(struct rocks *r, enum kv_family family, struct text first, struct text last)
+/* Reads a family from `first` to `last`, or all of it if those are NULL, including deleted keys.
+ * Returns the status. */
+static char *read_through(struct rocks *r, enum kv_family family, struct text first, struct text last)
 {
     char *error = NULL;
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
@@ -116,7 +123,7 @@ static int read_through(struct rocks *r, enum kv_family family, struct text firs
     rocksdb_iter_get_error(it, &error);
     rocksdb_iter_destroy(it);
     rocksdb_readoptions_destroy(options);
-    return take_error(r, error, "second read");
+    return error;
 }
 
 /* Reads the table that a status names, or else the whole state, past all caches. */
@@ -131,7 +138,8 @@ static int read_suspect_again(const struct rocks *r, const char *status)
     for (int i = 0; i < rocksdb_livefiles_count(list); i++) {
         if (strstr(status, rocksdb_livefiles_name(list, i)) != NULL) suspect = file_at(list, i);
     }
-    rc = read_through(self(second), suspect.family, suspect.first, suspect.last);
+    char *error = read_through(self(second), suspect.family, suspect.first, suspect.last);
+    rc = take_error(r, error, "second read");
     rocksdb_livefiles_destroy(list);
     second->ops->close(second);
     return rc;
@@ -249,33 +257,80 @@ static int rocks_flush(struct kv *kv, enum kv_family family, bool wait)
     return take_write_error(r, error, "flush");
 }
 
+static void iter_open(struct kv_iter *it)
+{
+    struct rocks *r = it->of;
+    uint64_t failed = rocks_reads_failed();
+    it->it = rocksdb_create_iterator_cf(r->db, it->options, r->family[it->family]);
+    it->read_failed = it->hides_errors && rocks_reads_failed() != failed;
+}
+
 static struct kv_iter *rocks_iter_new(struct kv *kv, enum kv_family family, bool bulk)
 {
-    struct rocks *r = self(kv);
     struct kv_iter *it = check_alloc(sizeof *it);
-    it->of = r;
+    it->of = self(kv);
+    it->family = family;
+    it->hides_errors = family == KV_STATE && !bulk;
+    it->version = rocksdb_get_latest_sequence_number(it->of->db);
     it->options = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_ignore_range_deletions(it->options, !it->hides_errors);
     if (bulk) {
         rocksdb_readoptions_set_fill_cache(it->options, 0);
         rocksdb_readoptions_set_readahead_size(it->options, MIB(1));
     }
-    it->it = rocksdb_create_iterator_cf(r->db, it->options, r->family[family]);
+    iter_open(it);
     return it;
 }
 
-static bool must_move_again(struct kv_iter *it)
+enum move { MOVE_SEEK, MOVE_SEEK_FOR_PREV, MOVE_NEXT };
+
+/* Returns false if a read failed. *error is then its status, or NULL if RocksDB has dropped it. */
+static bool move_once(struct kv_iter *it, enum move how, struct text key, char **error)
 {
-    char *error = NULL;
-    if (rocksdb_iter_valid(it->it)) return false;
-    rocksdb_iter_get_error(it->it, &error);
-    bool again = must_read_again(it->of, &error);
-    rocksdb_free(error);
-    return again;
+    uint64_t failed = rocks_reads_failed();
+    if (how == MOVE_SEEK) rocksdb_iter_seek(it->it, key.at, key.bytes);
+    if (how == MOVE_SEEK_FOR_PREV) rocksdb_iter_seek_for_prev(it->it, key.at, key.bytes);
+    if (how == MOVE_NEXT) rocksdb_iter_next(it->it);
+    it->read_failed |= it->hides_errors && rocks_reads_failed() != failed;
+    if (!rocksdb_iter_valid(it->it)) rocksdb_iter_get_error(it->it, error);
+    return *error == NULL && !it->read_failed;
 }
 
-static bool row_of(struct kv_iter *it, struct kv_row *out)
+/* Returns the code for a failed read whose status is unknown, or was seen only once. */
+static int find_cause(struct rocks *r, enum kv_family family)
 {
-    if (!rocksdb_iter_valid(it->it)) return false;
+    char *error = read_through(r, family, (struct text){0}, (struct text){0});
+    if (must_read_again(r, &error))
+        error = read_through(r, family, (struct text){0}, (struct text){0});
+    if (error != NULL) return take_error(r, error, "iterator");
+    LOG_CODE(ERR, LOG_DISK,
+             "A read in %s failed, but a second read found no fault. Check the disk and the memory",
+             r->dir);
+    return E_IO;
+}
+
+/* An iterator keeps a block that it failed to read, so only a new one reads again. A new iterator
+ * has the same view of the state unless a batch has been written since. Blocks never change. */
+static int move_again(struct kv_iter *it, enum move how, struct text key)
+{
+    struct rocks *r = it->of;
+    char *error = NULL;
+    rocksdb_iter_destroy(it->it);
+    iter_open(it);
+    bool same_view = !it->hides_errors || rocksdb_get_latest_sequence_number(r->db) == it->version;
+    if (same_view && move_once(it, how == MOVE_NEXT ? MOVE_SEEK : how, key, &error)) return 0;
+    return error != NULL ? take_error(r, error, "iterator") : find_cause(r, it->family);
+}
+
+/* For MOVE_NEXT, `key` is the smallest one after the current row's. */
+static bool iter_move(struct kv_iter *it, enum move how, struct text key, struct kv_row *out)
+{
+    char *error = NULL;
+    if (it->rc == 0 && !move_once(it, how, key, &error)) {
+        bool again = error == NULL || must_read_again(it->of, &error);
+        it->rc = again ? move_again(it, how, key) : take_error(it->of, error, "iterator");
+    }
+    if (it->rc != 0 || !rocksdb_iter_valid(it->it)) return false;
     out->key.at = rocksdb_iter_key(it->it, &out->key.bytes);
     out->value.at = rocksdb_iter_value(it->it, &out->value.bytes);
     return true;
@@ -283,16 +338,12 @@ static bool row_of(struct kv_iter *it, struct kv_row *out)
 
 static bool rocks_iter_seek(struct kv_iter *it, struct text key, struct kv_row *out)
 {
-    rocksdb_iter_seek(it->it, key.at, key.bytes);
-    if (must_move_again(it)) rocksdb_iter_seek(it->it, key.at, key.bytes);
-    return row_of(it, out);
+    return iter_move(it, MOVE_SEEK, key, out);
 }
 
 static bool rocks_iter_seek_for_prev(struct kv_iter *it, struct text key, struct kv_row *out)
 {
-    rocksdb_iter_seek_for_prev(it->it, key.at, key.bytes);
-    if (must_move_again(it)) rocksdb_iter_seek_for_prev(it->it, key.at, key.bytes);
-    return row_of(it, out);
+    return iter_move(it, MOVE_SEEK_FOR_PREV, key, out);
 }
 
 static bool rocks_iter_next(struct kv_iter *it, struct kv_row *out)
@@ -305,16 +356,12 @@ static bool rocks_iter_next(struct kv_iter *it, struct kv_row *out)
     }
     memcpy(it->left, key, bytes);
     it->left[bytes] = 0; /* With this byte it is the smallest key after the current one. */
-    rocksdb_iter_next(it->it);
-    if (must_move_again(it)) rocksdb_iter_seek(it->it, it->left, bytes + 1);
-    return row_of(it, out);
+    return iter_move(it, MOVE_NEXT, kv_text(it->left, bytes + 1), out);
 }
 
 static int rocks_iter_error(struct kv_iter *it)
 {
-    char *error = NULL;
-    rocksdb_iter_get_error(it->it, &error);
-    return take_error(it->of, error, "iterator");
+    return it->rc;
 }
 
 static void rocks_iter_free(struct kv_iter *it)
@@ -457,6 +504,7 @@ static rocksdb_options_t *options_new(struct rocks *r, size_t block_bytes, bool 
     rocksdb_options_t *o = rocksdb_options_create();
     write_in_steps(o);
     rocks_files_use(o);
+    rocks_reads_count(o);
     if (r->cipher != NULL) rocks_cipher_use(r->cipher, o);
     rocksdb_options_set_create_if_missing(o, r->fresh);
     rocksdb_options_set_create_missing_column_families(o, 1);

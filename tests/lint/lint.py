@@ -23,7 +23,7 @@ ORDER = ["cmd", "broker", "cluster", "raft", "store", "store/base"]
 FOREIGN = {
     # header: where it may be included
     r"raft\.h": r"raft/(?!log/).+\.[ch]$",
-    r"rocksdb/.*": r"store/kv/(kv_rocks\.c|rocks_(cipher|files)\.h)$",
+    r"rocksdb/.*": r"store/kv/(kv_rocks\.c|rocks_(cipher|files|reads)\.h)$",
     r"openssl/.*": r"(cluster/net/|broker/account/|broker/auth/(issuers/)?|store/base/cipher/)[^/]+\.[ch]$",
     r"uv\.h": r"(store/base/env_uv|cluster/net/(sock|lookup)_uv|cmd/signals)\.c$",
     r"assert\.h": r"store/base/limits\.h$",
