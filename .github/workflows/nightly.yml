@@ -34,6 +34,7 @@ jobs:
           path: ~/.cache
           key: nightly-${{ github.sha }}
           restore-keys: nightly-
+      # This also downloads the release of OpenCloud that tests/lib/tool names, and runs tests/opencloud with it.
       - run: tests/run --nightly
         env:
           CI: "true"

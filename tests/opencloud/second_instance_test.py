@@ -1,0 +1,38 @@
+"""A second machine runs a front and some of OpenCloud's services, and is lost."""
+
+import signal
+
+import pytest
+
+import fronts
+import opencloud_process
+from checked_load import Load
+from servers import Cluster, eventually
+
+# The gateway and the users service answer requests. The event history takes its share of the events.
+SERVICES = ("gateway", "users", "eventhistory")
+REGISTRY = "service-registry"
+
+
+def withdrawn_keys(cloud):
+    samples = (sample for node in cloud.nodes for sample in node.samples("nats_gannet_keys_withdrawn_total"))
+    return sum(value for _, value in samples)
+
+
+@pytest.mark.parametrize("silent", [False, True], ids=["killed", "silent"])
+def test_requests_avoid_a_lost_instance(cloud, silent):
+    keys_before = cloud.keys(REGISTRY)
+    front = cloud.new_front("second-front").start()
+    fronts.wait_served(front)
+    services = Cluster(opencloud_process.one_service(cloud.env, front, name) for name in SERVICES).start(wait=False)
+    eventually(lambda: len(cloud.keys(REGISTRY) - keys_before) >= len(SERVICES), 120, "the registrations", every=0.5)
+    with Load(cloud) as load:
+        with load.outage():
+            if silent:
+                Cluster([front, *services]).send_signal(signal.SIGSTOP)
+            else:
+                services.kill()
+            eventually(lambda: withdrawn_keys(cloud) >= len(SERVICES), 20, "the withdrawals", every=0.2)
+        load.advance()
+    # The lost instance may have stored an event without acknowledging it, or the reverse.
+    load.check("repeated deliveries", "events that the history lacks")
