@@ -100,6 +100,10 @@ enum {
     LEVEL_LEAVING = 6,          /* A node announces its planned stop (raft/membership.h). */
 
     /* Version 0.5.0 */
+    LEVEL_FRONT_INTEREST = 7,   /* A session lists the consumers that its front's clients use. */
+    LEVEL_PARKED_ANSWERS = 7,   /* The answers that a stopping front leaves (parked_answers.h). */
+    LEVEL_WITHDRAWALS = 7,      /* A withdrawal passes a bucket's limits and keeps the whole value,
+                                 * and a key that is written through an import has an owner. */
 
     LEVEL_OLDEST_RELEASE = 3,
     LEVEL_NEWEST = 7

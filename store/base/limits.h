@@ -24,6 +24,10 @@
 #define LIMIT_LOG_ENTRIES (256u << 10)    /* libraft's tables double with a pause (raft.md 3.1) */
 #define LIMIT_SESSIONS 4096               /* sessions of fronts in one account */
 #define LIMIT_SESSION_IDLE_S 300          /* then the session of an absent front expires */
+#define LIMIT_SESSION_CONSUMERS 16384     /* that one session keeps from expiring */
+#define LIMIT_PARKED 32768                /* answers that stopped fronts have left, in the cluster */
+#define LIMIT_PARKED_BYTES MIB(64)        /* of those answers */
+#define LIMIT_PARKED_S 10                 /* twice the request timeout of the client libraries */
 #define LIMIT_SESSION_OWN_BYTES KIB(16)   /* unconfirmed results that each session may keep */
 #define LIMIT_SESSION_BYTES MIB(8)        /* the most for one session; a full window needs less */
 #define LIMIT_SESSION_SHARED_BYTES MIB(64) /* beyond their own, for all sessions of an account together */

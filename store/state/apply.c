@@ -124,6 +124,8 @@ void apply_command(struct state *s, struct slice payload, struct command *c)
         a->result.removal = s->removal;
         a->result.deferred = s->deferred;
     }
+    if (c->type == COMMAND_MSG_DELETE && c->msg_delete.erase && a->result.count != 0)
+        parked_answers_erase(s, state_stream_by_id(s, a->stream)->account);
     if (session != NULL) session_keep_result(session, &c->tag, a);
     if (s->pending_loads != 0) pending_trim(s);
     finish_command(a, c->type);

@@ -75,6 +75,7 @@ static void entry_begin(struct state *s, log_index index, struct slice payload)
     s->entry = (struct apply_entry){.index = index, .batches = r};
     bulk_allow(s);
     session_expire(s);
+    parked_answers_expire(s);
     WATCH(s, entry);
 }
 

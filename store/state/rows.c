@@ -35,6 +35,7 @@
  *   x u32 stream i64 due u64 seq nothing: a message with a TTL, due on the age clock
  *   t u32 stream i64 due u64 seq nothing: a message that is a schedule, due as entries' time
  *   f u64 session                level 5: session.c
+ *   r u64 id                     level 7: parked_answers.c
  *   o u64 node                   u64 incarnation, u64 number
  */
 /* clang-format on */
@@ -292,6 +293,7 @@ void rows_save(struct state *s)
     save_policies(&v);
     if (suspension_save(s, begin(&v))) put(&v, row_key_of('n'));
     session_save(s);
+    parked_answers_save(s);
     dedup_index_save_all(&s->ids);
     LIST_DRAIN (struct account, account, &s->dirty_accounts, dirty)
         save_account(&v, account);

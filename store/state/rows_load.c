@@ -299,6 +299,7 @@ static const struct table tables[] = {
     {'z', "account's JWT", 5, load_account_jwt, NULL},
     {'o', "origin", 9, load_origin, NULL},
     {'f', "front's session", 9, session_load, NULL},
+    {'r', "parked answer", 9, parked_answers_load, NULL},
     {'s', "stream", 5, load_stream, NULL},
     {'j', "message id index", 5, load_id_index, NULL},
     {'d', "message ids", 13, load_chunk, skip_chunks},

@@ -1,7 +1,8 @@
 /* session.c - see session.h.
  *
  *   row      'f' u64 id: text16 account, u64 epoch, u64 node, i64 active, text32 results;
- *            level 6, if it names a front: text16 front, text16 host, u64 place
+ *            level 6, if it names a front: text16 front, text16 host, u64 place;
+ *            level 7, if it lists consumers: those three in any case, u32 count, u32 ids
  *   result   a text32 with kept_fields
  *
  * Results are kept in the order of the log, which is nearly that of their numbers, and are dropped
@@ -10,9 +11,12 @@
 
 #include <stdlib.h>
 
+#include "store/base/array.h"
 #include "store/base/bug.h"
 #include "store/base/err.h"
+#include "store/base/levels.h"
 #include "store/base/limits.h"
+#include "store/state/command/command.h"
 #include "store/state/common/row_access.h"
 
 enum result_flag {
@@ -89,7 +93,71 @@ static void session_free(struct state *s, struct session *session)
     writer_free(&session->results);
     free(session->front);
     free(session->host);
+    free(session->consumers);
     free(session);
+}
+
+static void mark_dirty(struct state *s, struct session *session)
+{
+    if (!list_linked(&session->dirty)) list_push_back(&s->sessions.dirty, &session->dirty);
+}
+
+/* ---- consumers ---- */
+
+/* Sets *at to the place of the id in the list. Returns false if the list lacks it. */
+static bool find_consumer(const struct session *session, uint32_t id, size_t *at)
+{
+    size_t first = 0, end = session->consumer_count;
+    ARRAY_SEARCH(first, end, middle, session->consumers[middle] < id);
+    *at = first;
+    return first < session->consumer_count && session->consumers[first] == id;
+}
+
+bool session_may_list(const struct consumer *c)
+{
+    return !c->local && (c->config.inactive_threshold_ns > 0 || c->config.durable_name.bytes == 0);
+}
+
+bool session_may_add(const struct state *s, const struct session *session, const struct consumer *c)
+{
+    return s->level >= LEVEL_FRONT_INTEREST && session_may_list(c) &&
+           session->consumer_count < LIMIT_SESSION_CONSUMERS &&
+           !find_consumer(session, c->id, &(size_t){0});
+}
+
+bool session_any_lists(const struct state *s, uint32_t consumer)
+{
+    LIST_FOREACH (const struct session, session, &s->sessions.by_age, by_age) {
+        if (find_consumer(session, consumer, &(size_t){0})) return true;
+    }
+    return false;
+}
+
+static void add_consumer(struct state *s, struct session *session, const struct consumer *c)
+{
+    size_t at = 0;
+    if (c == NULL || !session_may_add(s, session, c)) return;
+    (void)find_consumer(session, c->id, &at);
+    ARRAY_ROOM(session->consumers, session->consumer_max, session->consumer_count + 1, 8);
+    uint32_t *place = session->consumers + at;
+    memmove(place + 1, place, (session->consumer_count++ - at) * sizeof *place);
+    *place = c->id;
+    mark_dirty(s, session);
+}
+
+void session_apply_uses(struct apply *a, struct command_session_uses *c)
+{
+    struct session *session = map_get_u64(&a->state->sessions.by_id, c->id);
+    size_t at = 0;
+    if (session == NULL || session->epoch != c->epoch) return;
+    if (c->uses) {
+        add_consumer(a->state, session, state_consumer_by_id(a->state, c->consumer));
+    } else if (find_consumer(session, c->consumer, &at)) {
+        uint32_t *place = session->consumers + at;
+        memmove(place, place + 1, (--session->consumer_count - at) * sizeof *place);
+        mark_dirty(a->state, session);
+    }
+    a->result.count = session->consumer_count;
 }
 
 /* ---- results ---- */
@@ -148,6 +216,8 @@ void session_keep_result(struct session *session, const struct command_tag *tag,
 {
     const struct apply_result *r = &a->result;
     const struct stream *stream = state_stream_by_id(a->state, a->stream);
+    if (a->type == COMMAND_CONSUMER_CREATE && session->front != NULL)
+        add_consumer(a->state, session, r->consumer);
     /* The engine publishes such a message again, to the stream that has its subject now. */
     if (tag->span == 0 || (a->type == COMMAND_PUBLISH && stream == NULL)) return;
     bool names_consumer = r->consumer != NULL && a->type != COMMAND_ACK;
@@ -194,7 +264,7 @@ static void renew(struct state *s, struct session *session, uint64_t floor)
     session->active_ns = age_now(s);
     list_remove(&session->by_age);
     list_push_back(&s->sessions.by_age, &session->by_age);
-    if (!list_linked(&session->dirty)) list_push_back(&s->sessions.dirty, &session->dirty);
+    mark_dirty(s, session);
 }
 
 /* A front that is still alive gets its name back with its next renewal. */
@@ -204,7 +274,7 @@ static void replace_fronts(struct state *s, const struct command_session *c)
         if (old->front == NULL || !text_equal(old->account->name, c->account)) continue;
         if (old->place != c->place && !text_equal(text_of(old->front), c->front)) continue;
         name_front(old, TEXT(""), TEXT(""), 0);
-        if (!list_linked(&old->dirty)) list_push_back(&s->sessions.dirty, &old->dirty);
+        mark_dirty(s, old);
     }
 }
 
@@ -227,6 +297,7 @@ static enum session_outcome open_epoch(struct state *s, const struct command_ses
     session->epoch = c->epoch;
     session->node = c->node;
     name_front(session, c->front, c->host, c->place);
+    if (c->front.bytes == 0) session->consumer_count = 0; /* A goodbye. */
     renew(s, session, c->floor);
     if (!current) WATCH(s, epoch_ended, c->id, c->epoch - 1);
     return SESSION_OPENED;
@@ -254,11 +325,24 @@ struct session *session_admit(struct state *s, const struct command_tag *tag)
     return NULL;
 }
 
+static bool has_expired(const struct session *session, int64_t age_ns)
+{
+    return age_ns - session->active_ns > LIMIT_SESSION_IDLE_S * (int64_t)NS_PER_S;
+}
+
+bool session_any_is_due(const struct state *s, int64_t entry_ns)
+{
+    int64_t age_ns = age_clock_of(&s->age, entry_ns);
+    struct list_node *first = list_first(&s->sessions.by_age);
+    return parked_answers_are_due(s, age_ns) ||
+           (first != NULL && has_expired(CONTAINER_OF(first, struct session, by_age), age_ns));
+}
+
 void session_expire(struct state *s)
 {
     for (struct list_node *n; (n = list_first(&s->sessions.by_age)) != NULL;) {
         struct session *session = CONTAINER_OF(n, struct session, by_age);
-        if (age_now(s) - session->active_ns <= LIMIT_SESSION_IDLE_S * (int64_t)NS_PER_S) return;
+        if (!has_expired(session, age_now(s))) return;
         WATCH(s, epoch_ended, session->id, session->epoch);
         rows_delete(s, row_key_id('f', session->id, 8));
         session_free(s, session);
@@ -280,16 +364,29 @@ void session_save(struct state *s)
         writer_i64(&w, session->active_ns);
         writer_text32(&w, session_results(session));
         size_t unnamed = w.bytes;
-        if (session->front != NULL) {
-            writer_text16(&w, text_of(session->front));
-            writer_text16(&w, text_of(session->host));
+        if (session->front != NULL || session->consumer_count != 0) {
+            writer_text16(&w, text_of(session->front != NULL ? session->front : ""));
+            writer_text16(&w, text_of(session->host != NULL ? session->host : ""));
             writer_u64(&w, session->place);
         }
+        if (session->consumer_count != 0) writer_u32(&w, (uint32_t)session->consumer_count);
+        for (size_t i = 0; i < session->consumer_count; i++)
+            writer_u32(&w, session->consumers[i]);
         store_put(s->store, key_text(&key), writer_all(&w));
         rows_charge(s, &session->charged,
                     sizeof *session + session->results.bytes_max + w.bytes - unnamed);
     }
     writer_free(&w);
+}
+
+static void load_consumers(struct session *session, struct reader *value)
+{
+    size_t count = reader_u32(value);
+    value->bad |= count > LIMIT_SESSION_CONSUMERS;
+    if (value->bad) return;
+    ARRAY_ROOM(session->consumers, session->consumer_max, count, 8);
+    while (session->consumer_count < count)
+        session->consumers[session->consumer_count++] = reader_u32(value);
 }
 
 int session_load(struct state *s, struct text key, struct reader *value)
@@ -306,6 +403,7 @@ int session_load(struct state *s, struct text key, struct reader *value)
         struct text host = reader_text16(value);
         name_front(session, front, host, reader_u64(value));
     }
+    if (reader_left(value) != 0) load_consumers(session, value);
     struct list_node *later = &s->sessions.by_age.head;
     while (later->prev != &s->sessions.by_age.head &&
            CONTAINER_OF(later->prev, struct session, by_age)->active_ns > session->active_ns)

@@ -26,6 +26,8 @@ struct session {
      * release that says no goodbye. Nobody misses such a front. */
     char *front, *host;
     uint64_t place;
+    uint32_t *consumers; /* The ids of those that the front's clients use, ascending. */
+    size_t consumer_count, consumer_max;
     struct writer results; /* Each is a text32; see session.c. */
     size_t dropped;        /* Bytes at the start of `results` that are confirmed. */
     uint64_t charged;      /* Its bytes in the memory budget. */
@@ -59,6 +61,16 @@ const struct sessions *session_all(const struct state *s);
 struct text session_results(const struct session *session);
 /* Reads the next of those results. Returns false at the end, and for malformed bytes. */
 bool session_next_result(struct state *s, struct reader *results, struct session_result *out);
+/* Returns whether sessions list this consumer: it is replicated, and expires when it is unused. */
+bool session_may_list(const struct consumer *c);
+/* Returns whether COMMAND_SESSION_USES would add the consumer. */
+bool session_may_add(const struct state *s,
+                     const struct session *session,
+                     const struct consumer *c);
+/* Returns whether any session lists the consumer. */
+bool session_any_lists(const struct state *s, uint32_t consumer);
+/* Returns whether an entry of this time would drop a parked answer or delete a session. */
+bool session_any_is_due(const struct state *s, int64_t entry_ns);
 
 /* ---- for apply ---- */
 

@@ -28,6 +28,7 @@ int state_open(const struct state_options *o, struct state **out)
     s->limits = (struct server_limits){-1, -1};
     map_init(&s->accounts, 0, account_name);
     session_init(s);
+    parked_answers_init(s);
     list_init(&s->dirty_accounts);
     list_init(&s->dirty_streams);
     list_init(&s->dirty_consumers);
@@ -73,6 +74,7 @@ void state_close(struct state *s)
     for (size_t at = 0; (origin = map_next(&s->origins, &at)) != NULL;)
         free(origin);
     session_free_all(s);
+    parked_answers_free(s);
     policies_free(&s->policies);
     map_free(&s->accounts);
     map_free(&s->streams);

@@ -63,6 +63,9 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
     if (type == COMMAND_RESTORE) entry_put_restore(w, &c.restore);
     if (type == COMMAND_SURVEY) entry_put_survey(w, &c.survey);
     if (type == COMMAND_SESSION) entry_put_session(w, &c.session);
+    if (type == COMMAND_SESSION_USES) entry_put_session_uses(w, &c.session_uses);
+    if (type == COMMAND_ANSWER_PARK) entry_put_answer_park(w, &c.answer_park);
+    if (type == COMMAND_ANSWER_TAKE) entry_put_answer_take(w, &c.answer_take);
     if (type == COMMAND_REPLY) entry_put_reply(w, &c.reply);
     if (type == COMMAND_SERVER_LIMITS) entry_put_server_limits(w, &c.server_limits);
     if (type == COMMAND_POLICIES) entry_put_fields(w, COMMAND_POLICIES, LEVEL_FIRST, &c.policies);

@@ -41,6 +41,9 @@
     X(SUSPEND,         LEVEL_SUSPEND,        suspend,         needs_nothing,                 suspension_apply) \
     X(LEVEL,           LEVEL_FIRST,          level,           needs_nothing,                 apply_level) \
     X(SESSION,         LEVEL_SESSIONS,       session,         needs_nothing,                 session_apply) \
+    X(SESSION_USES,    LEVEL_FRONT_INTEREST, session_uses,    needs_nothing,                 session_apply_uses) \
+    X(ANSWER_PARK,     LEVEL_PARKED_ANSWERS, answer_park,     needs_nothing,                 parked_answers_park) \
+    X(ANSWER_TAKE,     LEVEL_PARKED_ANSWERS, answer_take,     needs_nothing,                 parked_answers_take) \
     X(REPLY,           LEVEL_REPLY,          reply,           needs_nothing,                 apply_reply) \
     X(SURVEY,          LEVEL_SURVEY,         survey,          apply_survey_needs,            apply_survey)
 /* clang-format on */
@@ -76,6 +79,9 @@ struct command {
         struct command_level level;
         struct command_reply reply;
         struct command_session session;
+        struct command_session_uses session_uses;
+        struct command_answer_park answer_park;
+        struct command_answer_take answer_take;
         struct command_survey survey;
         struct command_suspend suspend;
     };

@@ -84,6 +84,11 @@ static const struct format {
     [COMMAND_SESSION]         = {WIRE_LIST(F(U64, session.id), F(VARINT, session.epoch), F(VARINT, session.known), F(VARINT, session.floor),
                                            F(U64, session.node), F(TEXT16, session.account)),
                                  WIRE_LIST(F(TEXT16, session.front), F(TEXT16, session.host), F(U64, session.place)), LEVEL_FRONT_NAMES},
+    [COMMAND_SESSION_USES]    = {WIRE_LIST(F(U64, session_uses.id), F(VARINT, session_uses.epoch), F(VARINT, session_uses.consumer),
+                                           F(BOOL, session_uses.uses))},
+    [COMMAND_ANSWER_PARK]     = {WIRE_LIST(F(TEXT16, answer_park.account), F(TEXT16, answer_park.subject), F(TEXT32, answer_park.header),
+                                           F(TEXT32, answer_park.body))},
+    [COMMAND_ANSWER_TAKE]     = {WIRE_LIST(F(U64, answer_take.id))},
     [COMMAND_REPLY]           = {WIRE_LIST(F(TEXT16, reply.account), F(TEXT16, reply.to), F(TEXT16, reply.about), F(VARINT, reply.answered))},
     [COMMAND_SURVEY]          = {WIRE_LIST(F(U32, survey.stream), F(U32, survey.count))},
 };
@@ -132,7 +137,8 @@ size_t entry_publish_bytes(const struct command_publish *c)
 
 void entry_put_publish(struct writer *w, const struct command_publish *c)
 {
-    size_t at = begin(w, COMMAND_PUBLISH, LEVEL_FIRST, c);
+    uint8_t level = (c->flags & PUBLISH_WITHDRAWAL) != 0 ? LEVEL_WITHDRAWALS : LEVEL_FIRST;
+    size_t at = begin(w, COMMAND_PUBLISH, level, c);
     writer_varint(w, c->stream);
     writer_varint(w, c->flags);
     writer_text16(w, c->subject);

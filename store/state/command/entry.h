@@ -53,6 +53,9 @@ enum command_type {
     COMMAND_ACCOUNT_JWT, /* Stores or deletes the JWT of an account. */
     COMMAND_POLICIES, /* The policies in the configuration of one member. */
     COMMAND_SUSPEND,     /* Suspends work that has crashed a node, or resumes it. */
+    COMMAND_SESSION_USES, /* A front's clients begin or cease to use a consumer. */
+    COMMAND_ANSWER_PARK,  /* A stopping front leaves an answer. */
+    COMMAND_ANSWER_TAKE,  /* A node has found the client of such an answer. */
     COMMAND_TYPES
 };
 
@@ -68,7 +71,9 @@ enum publish_flag {
     PUBLISH_INCR = 128,
     PUBLISH_SCHEDULE = 256,   /* it is kept, and makes another message at due_ns */
     PUBLISH_UNSCHEDULE = 512, /* the schedule on `scheduler` ends */
-    PUBLISH_FLAGS = 1023,
+    /* Level 7: the server withdraws an owned key or puts it back, whatever the stream's limits. */
+    PUBLISH_WITHDRAWAL = 1024,
+    PUBLISH_FLAGS = 2047,
 };
 
 /* The headers that decide an outcome are parsed once, by the node that proposes. */

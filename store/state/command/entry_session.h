@@ -22,6 +22,21 @@ struct command_session {
     uint64_t place; /* A new session replaces those with the same `front` or `place`. */
 };
 
+/* Adds a consumer to those that the front's clients use, or removes it. */
+struct command_session_uses {
+    uint64_t id, epoch;
+    uint32_t consumer;
+    bool uses;
+};
+
+/* See store/state/parked_answers.h. */
+struct command_answer_park {
+    struct text account, subject, header, body;
+};
+struct command_answer_take {
+    uint64_t id;
+};
+
 /* Names the requests of a front that a command carries out. */
 struct command_tag {
     uint64_t session; /* 0: the command has no tag. */
@@ -30,6 +45,9 @@ struct command_tag {
 };
 
 ENTRY_PUT(entry_put_session, command_session, COMMAND_SESSION)
+ENTRY_PUT(entry_put_session_uses, command_session_uses, COMMAND_SESSION_USES)
+ENTRY_PUT(entry_put_answer_park, command_answer_park, COMMAND_ANSWER_PARK)
+ENTRY_PUT(entry_put_answer_take, command_answer_take, COMMAND_ANSWER_TAKE)
 /* Adds a tag to the writer's last command, which begins at offset `at`. */
 void entry_put_tag(struct writer *w, size_t at, const struct command_tag *tag);
 /* Reads a command's tag, if it has one, and returns the type that follows. */

@@ -13,6 +13,7 @@
 #include "store/state/consumer/audience.h"
 #include "store/state/paged/dedup.h"
 #include "store/state/paged/ttl.h"
+#include "store/state/parked_answers.h"
 #include "store/state/session.h"
 #include "store/state/state.h"
 #include "store/state/stream/bulk.h"
@@ -155,6 +156,7 @@ struct state {
     struct map consumers;     /* by id */
     struct map origins;       /* by node */
     struct sessions sessions;
+    struct parked_answers parked;
     struct suspensions suspensions;
     struct list dirty_accounts, dirty_streams, dirty_consumers, dirty_origins;
     struct writer gone_rows; /* Pairs of text16: a key to delete, and the end if it is a range. */

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "store/base/limits.h"
+#include "store/state/parked_answers.h"
 #include "store/state/session.h"
 #include "tests/unit/store/state/world.h"
 
@@ -220,6 +221,87 @@ static void a_session_names_its_front_until_a_goodbye_or_a_replacement(void **st
     assert_string_equal(session_of(6)->front, "new");
 }
 
+static void raise_level(uint8_t level)
+{
+    struct writer commands;
+    writer_init(&commands, 0);
+    entry_put_level(&commands, &(struct command_level){level});
+    state_world_apply(&w, &commands);
+}
+
+static void set_use(uint64_t epoch, uint32_t consumer, bool uses)
+{
+    struct writer commands;
+    writer_init(&commands, 0);
+    entry_put_session_uses(&commands, &(struct command_session_uses){ID, epoch, consumer, uses});
+    state_world_apply(&w, &commands);
+}
+
+static void a_session_lists_consumers_until_a_goodbye(void **state)
+{
+    (void)state;
+    raise_level(LEVEL_FRONT_INTEREST);
+    struct stream *s = stream("{\"name\":\"S\"}");
+    uint32_t first = consumer(s, "{\"name\":\"first\"}")->id;
+    uint32_t second = consumer(s, "{\"name\":\"second\"}")->id;
+    uint32_t durable = consumer(s, "{\"name\":\"d\",\"durable_name\":\"d\"}")->id;
+    open_named(ID, "A", "front", 1);
+    set_use(1, second, true);
+    set_use(1, first, true);
+    set_use(1, durable, true);
+    set_use(2, first, false); /* Another epoch has no say. */
+    open_named(ID + 1, "A", "front", 1);
+    state_world_flush(&w);
+    state_world_crash(&w);
+    assert_int_equal(session_of(ID)->consumer_count, 2);
+    set_use(1, first, false);
+    assert_false(session_any_lists(w.state, first));
+    assert_true(session_any_lists(w.state, second));
+    open_named(ID, "A", "", 0);
+    assert_false(session_any_lists(w.state, second));
+}
+
+static uint64_t park(void)
+{
+    struct writer commands;
+    writer_init(&commands, 0);
+    entry_put_answer_park(&commands, &(struct command_answer_park){.account = TEXT("A"),
+                                                                   .subject = TEXT("_INBOX.a"),
+                                                                   .body = TEXT("answer")});
+    state_world_apply(&w, &commands);
+    return CONTAINER_OF(parked_answers_all(w.state)->all.head.prev, struct parked_answer, node)->id;
+}
+
+static bool take(uint64_t id)
+{
+    struct writer commands;
+    writer_init(&commands, 0);
+    entry_put_answer_take(&commands, &(struct command_answer_take){id});
+    state_world_apply(&w, &commands);
+    return w.result.count == 1;
+}
+
+static void a_parked_answer_is_taken_once_or_expires(void **state)
+{
+    (void)state;
+    const int64_t parked_ns = LIMIT_PARKED_S * (int64_t)NS_PER_S;
+    raise_level(LEVEL_PARKED_ANSWERS);
+    uint64_t first = park(), second = park();
+    state_world_flush(&w);
+    w.now_ns += 9 * parked_ns; /* An outage. */
+    w.skipped_ns += 9 * parked_ns;
+    assert_true(take(first));
+    state_world_flush(&w);
+    state_world_crash(&w);
+    assert_false(take(first));
+    const struct parked_answer *p = map_get_u64(&parked_answers_all(w.state)->by_id, second);
+    assert_true(text_equal(p->of.body, TEXT("answer")));
+    w.now_ns += 2 * parked_ns;
+    assert_true(session_any_is_due(w.state, w.now_ns));
+    assert_false(take(second));
+    assert_int_equal(parked_answers_all(w.state)->bytes, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_upgraded, close_world)
 int main(void)
 {
@@ -231,6 +313,8 @@ int main(void)
         TEST(an_account_has_a_limit_of_sessions),
         TEST(too_many_results_end_the_epoch),
         TEST(one_session_cannot_take_all_that_is_shared),
+        TEST(a_session_lists_consumers_until_a_goodbye),
+        TEST(a_parked_answer_is_taken_once_or_expires),
         TEST(a_session_names_its_front_until_a_goodbye_or_a_replacement),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

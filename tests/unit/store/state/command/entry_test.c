@@ -26,7 +26,7 @@ static void put_publish(struct writer *w)
 {
     struct command_publish c = {
         .stream = 300,
-        .flags = PUBLISH_FLAGS,
+        .flags = PUBLISH_FLAGS & ~PUBLISH_WITHDRAWAL,
         .subject = TEXT("a.b"),
         .header = TEXT("NATS/1.0\r\n\r\n"),
         .body = TEXT("hello"),
@@ -48,7 +48,7 @@ static int get_publish(struct reader r)
     int rc = entry_get_publish(r, &c);
     if (rc != 0) return rc;
     assert_int_equal(c.stream, 300);
-    assert_int_equal(c.flags, PUBLISH_FLAGS);
+    assert_int_equal(c.flags, PUBLISH_FLAGS & ~PUBLISH_WITHDRAWAL);
     assert_true(text_equal(c.subject, TEXT("a.b")));
     assert_true(text_equal(c.header, TEXT("NATS/1.0\r\n\r\n")));
     assert_true(text_equal(c.body, TEXT("hello")));
