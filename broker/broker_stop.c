@@ -138,8 +138,9 @@ void broker_close(struct broker *b, void (*done)(void *ctx), void *ctx)
     b->close_ctx = ctx;
     leaf_stop(b->leaf);
     cut_off_stop(&b->cut_off);
+    front_stop_hand_over(b->front, &b->lame_duck.parked);
     lame_duck_stop(&b->lame_duck);
-    if (front_figures(b->front).served == 0) {
+    if (front_figures(b->front).links == 0) {
         close_next_port(b);
         return;
     }

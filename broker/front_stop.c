@@ -25,7 +25,7 @@ static bool has_clients(const struct front_stop *s)
 static bool hub_is_working(const struct front_stop *s)
 {
     struct front_figures figures = front_figures(s->front);
-    return figures.waiting_bytes != 0 && figures.served != 0;
+    return figures.waiting_bytes != 0 && figures.links != 0;
 }
 
 static uint64_t step_ns(const struct front_stop *s)
@@ -61,12 +61,17 @@ static void park(void *ctx, const struct message *answer)
     front_park(ctx, answer);
 }
 
+void front_stop_hand_over(struct front *front, const struct answers *answers)
+{
+    if (answers->router != NULL) answers_each(answers, park, front);
+}
+
 /* The hub must have heard that the subscriptions have ended, or it would send the answers back. */
 static void leave_answers(struct env_timer *t)
 {
     struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
     if (waits(s, has_clients(s))) return;
-    answers_each(&s->withheld, park, s->front);
+    front_stop_hand_over(s->front, &s->withheld);
     answers_close(&s->withheld);
     next_step(s, finish);
 }
@@ -87,6 +92,7 @@ void front_stop_start(struct front_stop *s)
     struct listener *l = s->listener;
     l->lame_duck = true;
     answers_init(&s->withheld, l->o.router, 0);
+    s->withheld.only_keeps = true;
     answers_keep_unheard(&s->withheld);
     LIST_FOREACH (struct conn, c, &l->conns, in_listener) {
         if (!is_client(c) || c->state >= CONN_ENDING) continue;

@@ -24,3 +24,5 @@ struct front_stop {
 /* The caller has set the fields above the timer, and accepts no more clients. `done` is called
  * later, within five seconds. */
 void front_stop_start(struct front_stop *s);
+/* Leaves these answers with the hub. It does nothing on a server that is no front. */
+void front_stop_hand_over(struct front *front, const struct answers *answers);

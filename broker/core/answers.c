@@ -5,6 +5,8 @@
 
 #define UNHEARD_BYTES_MAX MIB(64) /* Further answers are dropped, and their requests time out. */
 #define NODES_MAX 16              /* Nodes with subscribers of an inbox that are looked at. */
+/* Only a subscription to everything, or to all inboxes, matches a subject with this ending. */
+#define NO_INBOX TEXT(".-.-.-.-.-.-.-.-")
 
 struct message answers_no_responders(const struct message *request, char *room)
 {
@@ -43,25 +45,42 @@ static void waiting_free(struct waiting_answer *w)
     free(w);
 }
 
-/* Returns false if the inbox has no subscriber yet. If its subscriber is a client that is moving
- * away, answers_keep_unheard gets the answer back. */
-static bool try_send(const struct answers *a, const struct message *m)
+static uint32_t subscribers(struct router *r, struct account *a, struct text subject, node_id node)
 {
     struct router_node nodes[NODES_MAX];
-    size_t count = router_interest(a->router, m->account, m->subject, nodes, NODES_MAX);
-    for (size_t i = 0; i < count && i < NODES_MAX; i++) {
-        if (a->node != 0 && nodes[i].node != a->node) continue;
-        const struct router_inbound here = {.local = true};
-        (void)router_publish_inbound(a->router, m, a->node != 0 ? &here : NULL);
-        return true;
-    }
-    return false;
+    size_t count = router_interest(r, a, subject, nodes, NODES_MAX);
+    uint32_t sum = 0;
+    for (size_t i = 0; i < count && i < NODES_MAX; i++)
+        sum += node == 0 || nodes[i].node == node ? nodes[i].members : 0;
+    return sum;
+}
+
+bool answers_has_client(struct router *r, struct account *a, struct text inbox, node_id node)
+{
+    char room[LIMIT_SUBJECT_BYTES + 32];
+    char *at = room;
+    uint32_t all = subscribers(r, a, inbox, node);
+    if (all == 0 || inbox.bytes > LIMIT_SUBJECT_BYTES || !text_starts(inbox, TEXT("_INBOX")))
+        return all != 0;
+    (void)text_copy_to(&at, text_cut(&inbox, '.'));
+    (void)text_copy_to(&at, NO_INBOX);
+    return all > subscribers(r, a, (struct text){room, (size_t)(at - room)}, node);
+}
+
+/* Returns false if the inbox has no client yet. If that client is moving away, answers_keep_unheard
+ * gets the answer back. */
+static bool try_send(const struct answers *a, const struct message *m)
+{
+    const struct router_inbound here = {.local = true};
+    if (!answers_has_client(a->router, m->account, m->subject, a->node)) return false;
+    (void)router_publish_inbound(a->router, m, a->node != 0 ? &here : NULL);
+    return true;
 }
 
 static void on_interest(struct router_watch *watch)
 {
     struct waiting_answer *w = CONTAINER_OF(watch, struct waiting_answer, watch);
-    if (try_send(w->owner, &w->message)) waiting_free(w);
+    if (!w->owner->only_keeps && try_send(w->owner, &w->message)) waiting_free(w);
 }
 
 static void keep(struct answers *a, const struct message *m, struct mono until)

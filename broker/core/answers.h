@@ -18,8 +18,12 @@ struct answers {
     struct list waiting;   /* The oldest is first. */
     size_t bytes;
     bool keeps_unheard;
+    bool only_keeps; /* The owner sets it if it passes the answers on by itself. */
 };
 
+/* Returns whether the inbox has a subscriber on the node, or with 0 on any node. A subscription to
+ * `>` or `_INBOX.>` does not count: an onlooker must not use up an answer. */
+bool answers_has_client(struct router *r, struct account *a, struct text inbox, node_id node);
 /* `node` is this node or 0. */
 void answers_init(struct answers *a, struct router *router, node_id node);
 /* Sends the answer now if its inbox has a subscriber, and otherwise keeps a copy until it has one.

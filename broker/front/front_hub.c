@@ -354,6 +354,7 @@ static void link_beat(struct hub_link *h)
     if (h->state != HUB_OPEN) return;
     if (h->recalls && !h->guessed) recall_by_guess(h); /* Its subscriptions have arrived now. */
     if (h->recalls) recall_more(h);
+    front_consumers_beat(h);
     bool its_turn = (hub->beat + h->link->conn->cid) % SUBJECTS_BEATS == 0;
     if (its_turn && h->subject_changes != e->subject_changes) send_subjects(h);
     bool idle = h->silent_beats > 1 && h->epoch->floor - h->renewed_floor > CONFIRM_REQUESTS;
@@ -407,6 +408,7 @@ static bool take_open(struct hub_link *h, struct reader *r)
     struct front_epoch *epoch = h->epoch = front_request_epoch_new(&ops, h);
     epoch->holder = h->holder;
     epoch->name = h->link->name;
+    epoch->said_bye = h->said_bye;
     if (strcmp(h->link->id, h->link->cluster) != 0) epoch->salt = map_hash(0, text_of(h->link->id));
     epoch->session = reader_varint(r);
     epoch->number = reader_varint(r);
@@ -454,7 +456,9 @@ static bool take_bye(struct hub_link *h)
     if (h->said_bye) return true;
     h->said_bye = true;
     h->link->lame_duck = true; /* The end of the link is then no cause for a warning. */
-    if (h->epoch != NULL) session_write(h, NULL);
+    if (h->epoch == NULL) return true;
+    h->epoch->said_bye = true;
+    session_write(h, NULL);
     return true;
 }
 
@@ -551,9 +555,8 @@ struct front_hub *front_hub_new(const struct front_parts *parts)
     list_init(&hub->links);
     list_init(&hub->unturned);
     env_timer_init(e->o.env, &hub->timer, read_start);
-    env_timer_init(e->o.env, &hub->unpark, front_hub_requests_unpark);
     front_missing_init(&hub->missing, e, &hub->by_session);
-    answers_init(&hub->parked, e->o.router, 0);
+    front_answers_init(&hub->answers, e, parts->listener);
     scheduler_task_init(e->o.env, &hub->admitting, front_channels_admit_step);
     scheduler_task_init(e->o.env, &hub->starting, start_step);
     e->epoch_ended = on_epoch_ended;
@@ -567,8 +570,7 @@ void front_hub_free(struct front_hub *hub)
     hub->engine->epoch_ended = NULL;
     env_timer_stop(&hub->timer);
     list_remove(&hub->turn.node);
-    env_timer_stop(&hub->unpark);
-    answers_close(&hub->parked);
+    front_answers_free(&hub->answers);
     front_missing_free(&hub->missing);
     scheduler_task_close(&hub->admitting);
     scheduler_task_close(&hub->starting);

@@ -1,7 +1,7 @@
 /* front_hub_impl.h - what the files of a hub node's side share. */
 #pragma once
 
-#include "broker/core/answers.h"
+#include "broker/front/front_answers.h"
 #include "broker/front/front_backlog.h"
 #include "broker/front/front_hub.h"
 #include "broker/front/front_missing.h"
@@ -15,8 +15,7 @@ struct front_hub {
     struct list unturned;  /* hub_link.in_turn */
     struct map by_session; /* The newest link of each session. */
     struct front_missing missing;
-    struct answers parked; /* Of fronts that have stopped (broker/front_stop.h). */
-    struct env_timer unpark;
+    struct front_answers answers;
     struct scheduler_task admitting; /* front_channel.in_ready */
     struct scheduler_task starting;  /* hub_link.in_starting */
     struct env_timer timer;
@@ -55,6 +54,9 @@ struct hub_link {
     uint64_t opened_beat, renewed_beat, renewed_floor, silent_beats;
     uint64_t subject_changes; /* The engine's count when SUBJECTS was sent. */
     uint64_t subjects_digest;
+    struct mono floor_at;      /* When the last FLOOR arrived; 0: none has. */
+    struct mono present_since; /* The first FLOOR after the last gap. */
+    size_t next_consumer;      /* In the session's list, for front_consumers_beat. */
     size_t partial_bytes;      /* Of a large message that is arriving, at the last beat. */
     uint64_t number;           /* Of the last request. */
     struct front_request next; /* From NEXT; number 0 if there was none. */
@@ -63,9 +65,13 @@ struct hub_link {
     uint64_t last[4];      /* The newest report, which may still grow; number 0: none. */
 };
 
+/* ---- front_consumers.c ---- */
+/* Notes that a FLOOR has arrived. */
+void front_consumers_heard(struct hub_link *h);
+/* Checks some of the consumers that the session of an open link lists. */
+void front_consumers_beat(struct hub_link *h);
+
 /* ---- front_hub_requests.c ---- */
-/* The callback of front_hub.unpark. */
-void front_hub_requests_unpark(struct env_timer *t);
 /* Takes a word about requests or channels. Returns false if it is invalid. */
 bool front_hub_requests_word(struct hub_link *h, struct text word, struct reader *r);
 /* As leaf_link_hooks.incoming, and as front_channels.admit. */

@@ -4,9 +4,6 @@
 #include "broker/core/sender.h"
 #include "broker/front/front_hub_impl.h"
 
-#define PARK_NS (10 * NS_PER_S) /* Twice the request timeout of the client libraries. */
-#define PARKED_BYTES_MAX MIB(64)
-
 static bool take_next(struct hub_link *h, struct reader *r)
 {
     h->next.number = reader_varint(r);
@@ -67,17 +64,9 @@ void front_hub_requests_admit(struct leaf_link *link, const struct leaf_message 
         answer_for_stream(link->extension, &lm->m, &kept);
 }
 
-void front_hub_requests_unpark(struct env_timer *t)
-{
-    struct front_hub *hub = CONTAINER_OF(t, struct front_hub, unpark);
-    answers_expire(&hub->parked, env_mono(hub->engine->o.env));
-    if (hub->parked.bytes != 0) env_timer_start(t, NS_PER_S);
-}
-
 /* Keeps an answer that the front could also have published at once. */
 static void park(struct hub_link *h, const struct message *m)
 {
-    struct front_hub *hub = h->hub;
     const struct conn *c = h->link->conn;
     const struct message answer = {.account = c->account,
                                    .subject = m->subject,
@@ -85,11 +74,10 @@ static void park(struct hub_link *h, const struct message *m)
                                    .body = m->body,
                                    .answer = true};
     if (!router_for_inbox(&answer) || !subject_valid_literal(m->subject)) return;
-    if (m->subject.bytes > LIMIT_SUBJECT_BYTES || hub->parked.bytes > PARKED_BYTES_MAX) return;
+    if (m->subject.bytes > LIMIT_SUBJECT_BYTES) return;
     if (m->header.bytes + m->body.bytes > c->limits.payload_bytes) return;
     if (!permissions_publish(c->sender->rights, m->subject)) return;
-    if (hub->parked.bytes == 0) env_timer_start(&hub->unpark, PARK_NS);
-    answers_send(&hub->parked, &answer, (struct mono){env_mono(hub->engine->o.env).ns + PARK_NS});
+    front_answers_park(&h->hub->answers, &answer, m->request);
 }
 
 void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_message *lm)
@@ -104,7 +92,7 @@ void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_messa
         return;
     }
     if (parks) {
-        park(h, &lm->m);
+        park(h, &routed.m);
     } else {
         front_channels_receive(front_channels_get(&h->channels, h->from), &routed);
     }
@@ -156,6 +144,7 @@ bool front_hub_requests_word(struct hub_link *h, struct text word, struct reader
         uint64_t floor = reader_varint(r);
         if (h->state != HUB_OPEN || floor < h->epoch->floor || floor > INT64_MAX) return false;
         h->epoch->floor = floor;
+        front_consumers_heard(h);
         return true;
     }
     if (!h->has_channels || h->state < HUB_ANNOUNCING) return false;

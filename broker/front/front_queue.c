@@ -318,8 +318,10 @@ void front_queue_add(struct front_queue *q, const struct leaf_message *lm, uint6
 static void drop_stale(struct front_queue *q, struct front_client *c)
 {
     uint64_t now_ns = env_mono(q->listener->o.env).ns;
+    /* A client that a stopping front has closed still wants its requests carried out. */
+    bool gave_up = has_left(c) && !q->listener->lame_duck;
     LIST_FOREACH_SAFE (struct queued, r, &c->waiting, node) {
-        if (!has_left(c) && now_ns - r->since.ns < FRONT_STALE_NS) break;
+        if (!gave_up && now_ns - r->since.ns < FRONT_STALE_NS) break;
         if (!front_stale_applies(&r->lm.m)) continue;
         if (!has_left(c) && front_stale_may_wait(&r->lm.m)) continue;
         if (c->conn != NULL) front_stale_refuse(c->conn->sender, &r->lm.m);

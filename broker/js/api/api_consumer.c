@@ -287,7 +287,8 @@ consumer_create(struct api_call *c, const struct consumer_body *b, struct consum
         if (owner == 0 && action != CONSUMER_UPDATE &&
             sourcing_limit_reached(c->stream, config->sourcing, max))
             return JS_MAXIMUM_CONSUMERS_LIMIT;
-        local = local_consumer_wanted(c->stream, config, c->keep.name[0] == '\0');
+        local = local_consumer_wanted(c->stream, config, c->keep.name[0] == '\0') &&
+                (c->request == NULL || local_consumer_is_replaced(config));
     }
     if (!fits_memory(c, config)) return JS_MEMORY_RESOURCES_EXCEEDED;
     if (local)

@@ -49,6 +49,7 @@ struct front_epoch {
     uint64_t holder;  /* The front's process (recall.h); 0 for a front of release 0.3.0. */
     const char *name; /* The front's server name, while the epoch lasts. */
     bool exact;       /* Its deliveries name the holder, so none is recalled by guessing. */
+    bool said_bye;    /* The front is stopping on purpose. */
     uint64_t floor;   /* As in struct command_tag. */
     /* A front with a leaf port keeps its holder when it restarts, and numbers its channels from 1
      * again. A channel XOR this number names one client of one process. */

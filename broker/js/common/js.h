@@ -218,11 +218,17 @@ struct js_leader_role {
     struct mono ahead_pause;     /* a guess was wrong: not before this time */
 };
 
+/* The client of a front that has sent a consumer's latest pull through this node. */
+struct js_puller {
+    uint64_t session, channel;
+};
+
 /* The role of the client's node: holding requests, sending messages (deliver_send.c), taking acks.
  */
 struct js_client_role {
     struct list pulls, pulls_over; /* struct pull_request: those that wait; those that don't */
     size_t pull_count, over_count;
+    struct js_puller puller;
     bool untold;                 /* a new leader hasn't heard of them */
     uint64_t naks, naks_applied; /* for redelivery at once; in this order */
     struct js_acks acks;

@@ -20,6 +20,7 @@
 #define EXPIRY_RETRY_NS (5 * NS_PER_MS) /* between commands when the last one found nothing */
 #define IDLE_GRACE_NS_MAX                                                                          \
     (500 * NS_PER_MS) /* added to inactive_threshold, so that a client that is back wins */
+#define IDLE_LISTED_NS (200 * NS_PER_MS) /* between looks at a consumer that a session lists */
 
 struct clockwork {
     struct env_timer timer;
@@ -92,17 +93,19 @@ static void clockwork_timer(struct env_timer *t)
     propose_close_piece(e->o.group, &x->proposal);
 }
 
-/* An idle cluster would go on computing schedules from the wrong time. Any entry ends that. */
+/* An idle cluster would go on computing schedules from the wrong time, and keep what fronts have
+ * left behind. Any entry ends that. */
 void clockwork_tick(struct engine *e)
 {
-    if (!e->leads || !group_time_rewinds(e->o.group)) return;
+    if (!e->leads) return;
+    if (!group_time_rewinds(e->o.group) && !session_any_is_due(e->o.state, engine_now(e))) return;
     entry_put_expire(propose_open(e->o.group, 64), &(struct command_expire){0});
     propose_close(e->o.group, NULL);
 }
 
 /* ---- consumers that nobody uses ---- */
 
-static int64_t idle_threshold(const struct js_consumer *jc)
+int64_t clockwork_idle_threshold(const struct js_consumer *jc)
 {
     const struct consumer_config *c = &jc->consumer->config;
     if (c->inactive_threshold_ns > 0) return c->inactive_threshold_ns;
@@ -130,7 +133,7 @@ static bool idle_used(const struct js_consumer *jc)
 void clockwork_idle_arm(struct js_consumer *jc)
 {
     struct engine *e = jc->engine;
-    int64_t threshold = jc->consumer == NULL ? 0 : idle_threshold(jc);
+    int64_t threshold = jc->consumer == NULL ? 0 : clockwork_idle_threshold(jc);
     if (threshold == 0 || !engine_decides(jc)) {
         wheel_stop(&jc->leader.idle);
         return;
@@ -146,7 +149,7 @@ static bool idle_awaits_ack(struct js_consumer *jc)
 {
     struct engine *e = jc->engine;
     uint64_t now = env_mono(e->o.env).ns;
-    uint64_t threshold = (uint64_t)idle_threshold(jc);
+    uint64_t threshold = (uint64_t)clockwork_idle_threshold(jc);
     if (jc->push || jc->consumer->config.ack_policy == ACK_POLICY_NONE) return false;
     uint64_t due = redeliver_awaited_since(jc, now > threshold ? now - threshold : 0);
     if (due == 0) return false;
@@ -155,17 +158,30 @@ static bool idle_awaits_ack(struct js_consumer *jc)
     return true;
 }
 
+/* A front that is away may still have a client of the consumer (front_interest.h). For a pull
+ * consumer, the front's node counts the threshold from the front's return. */
+static bool idle_awaits_front(struct js_consumer *jc)
+{
+    struct engine *e = jc->engine;
+    if (jc->consumer->local || !session_any_lists(e->o.state, jc->consumer->id)) return false;
+    if (jc->push) jc->active = env_mono(e->o.env);
+    wheel_start_in(e->wheel, &jc->leader.idle, IDLE_LISTED_NS);
+    return true;
+}
+
 void clockwork_idle(struct wheel_entry *w)
 {
     struct js_consumer *jc = CONTAINER_OF(w, struct js_consumer, leader.idle);
     struct engine *e = jc->engine;
     struct consumer *c = jc->consumer;
-    if (idle_used(jc)) jc->active = env_mono(e->o.env);
+    bool used = idle_used(jc);
+    if (used) jc->active = env_mono(e->o.env);
     if (!c->local && jc->push && engine_frames_away(e)) jc->active = env_mono(e->o.env);
+    if (!used && engine_decides(jc) && idle_awaits_front(jc)) return;
     uint64_t since =
         jc->active.ns > e->back_since.ns || c->local ? jc->active.ns : e->back_since.ns;
     uint64_t idle = env_mono(e->o.env).ns - since;
-    if (idle < (uint64_t)idle_threshold(jc) || !engine_decides(jc)) {
+    if (idle < (uint64_t)clockwork_idle_threshold(jc) || !engine_decides(jc)) {
         clockwork_idle_arm(jc);
         return;
     }

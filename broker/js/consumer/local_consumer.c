@@ -31,6 +31,11 @@ bool local_consumer_wanted(const struct stream *s, const struct consumer_config 
     return config->mem_storage && (config->num_replicas == 1 || s->config.num_replicas == 1 || !named);
 }
 
+bool local_consumer_is_replaced(const struct consumer_config *config)
+{
+    return ordered_is(config) || (config->deliver_subject.bytes == 0 && config->num_replicas == 1);
+}
+
 /* ---- one name in the cluster ---- */
 
 static void put_entry(struct writer *w, const struct consumer *c)

@@ -23,3 +23,7 @@ void local_consumer_tie(struct js_consumer *jc, struct front_request *request);
 void local_consumer_delete(struct js_consumer *jc);
 struct text local_consumer_name(const void *consumer); /* of js_stream.locals */
 void local_consumer_end_all(struct js_stream *js);
+/* Returns whether the config is that of an ordered consumer, push or pull, which its client library
+ * replaces. A front's client gets no other local consumer, since those end when the front leaves.
+ */
+bool local_consumer_is_replaced(const struct consumer_config *config);

@@ -16,6 +16,7 @@
 #include "broker/account/subject.h"
 #include "broker/core/imports.h"
 #include "broker/js/common/engine_read.h"
+#include "broker/js/common/front_interest.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/deliver_send.h"
@@ -381,6 +382,7 @@ static void pull_continue(struct js_consumer *jc, struct front_request *r, struc
 {
     pull_body_reduce(b, r->progress.count, r->progress.position, r->age_ns);
     front_request_progress(r, r->progress);
+    front_interest_pulled(jc, r);
     struct recall_span span = {r->epoch->lost_after, r->epoch->recalled_until, false};
     if (r->again) recall_guess(jc->engine, r->epoch, span, is_consumer, jc);
 }
