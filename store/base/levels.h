@@ -104,6 +104,7 @@ enum {
     LEVEL_PARKED_ANSWERS = 7,   /* The answers that a stopping front leaves (parked_answers.h). */
     LEVEL_WITHDRAWALS = 7,      /* A withdrawal passes a bucket's limits and keeps the whole value,
                                  * and a key that is written through an import has an owner. */
+    LEVEL_LOSS_CHECKED = 7,     /* Apply ignores ACK_LOST without gannet.redeliver_on_loss. */
 
     LEVEL_OLDEST_RELEASE = 3,
     LEVEL_NEWEST = 7

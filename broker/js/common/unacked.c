@@ -56,7 +56,7 @@ void unacked_propose_lost(struct engine *e,
 {
     const struct command_ack ack = {
         .stream = c->stream->id, .consumer = c->id, .kind = ACK_LOST, .cseq = cseq, .seq_count = 1};
-    CHECK(state_level(e->o.state) >= LEVEL_LOSS);
+    if (!consumer_redelivers_on_loss(c)) return;
     entry_put_ack(propose_open(e->o.group, 80), &ack, &sseq);
     propose_close(e->o.group, NULL);
 }
@@ -66,7 +66,6 @@ void unacked_give_back(struct engine *e, const struct sender *lost)
     const struct unacked *u = lost->unacked;
     for (size_t i = 0; u != NULL && i < u->count; i++) {
         const struct consumer *c = awaiting(e->o.state, &u->items[i]);
-        if (c != NULL && consumer_redelivers_on_loss(c))
-            unacked_propose_lost(e, c, u->items[i].sseq, u->items[i].cseq);
+        if (c != NULL) unacked_propose_lost(e, c, u->items[i].sseq, u->items[i].cseq);
     }
 }

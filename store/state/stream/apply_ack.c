@@ -61,6 +61,8 @@ static uint64_t ack_queued(struct consumer *c, const struct command_ack *command
 static uint64_t ack_lost(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     struct consumer_pending p;
+    if (state_level(c->stream->state) >= LEVEL_LOSS_CHECKED && !consumer_redelivers_on_loss(c))
+        return 0;
     if (!pending_find(&c->pending, seq, &p) || p.cseq != command->cseq || p.delay_ns >= 0) return 0;
     return ack_delay(c, command, seq);
 }

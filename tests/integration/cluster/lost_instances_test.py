@@ -423,6 +423,22 @@ def test_a_message_on_its_way_to_a_lost_member_goes_to_the_others(make_hub, push
     assert (again.data, deliveries(again)) == (b"on its way", 1) and living
 
 
+@pytest.mark.parametrize("loss", ["client", "machine"])
+def test_without_the_setting_a_lost_members_message_waits(make_hub, loss):
+    hub = make_hub()
+    node = hub.nodes[0]
+    here, there = served(hub, "here", "there")
+    consumer(node, push=False, metadata={})
+    lost, held = join(there, push=False)
+    lost.js_pub(PREFIX + "key", b"address")
+    publish(node, b"held")
+    assert held.next(WAIT_S).data == b"held"
+    lost.close() if loss == "client" else there.send_signal(signal.SIGSTOP)
+    wait_key(node, "key", "closed" if loss == "client" else "silent")
+    with here.client() as other:
+        assert other.fetch("events", "g", 1, timeout=0.3) == []
+
+
 def test_nothing_is_taken_from_a_living_member(make_hub):
     hub = make_hub()
     node = hub.nodes[0]
