@@ -7,6 +7,7 @@
 
 #define WITHHOLD_NS (250 * NS_PER_MS) /* At least; also the time for the clients' last acks. */
 #define STEP_NS_MAX (1500 * NS_PER_MS)
+#define STOP_NS_MAX (18 * NS_PER_S) /* While the hub goes on completing requests. */
 #define POLL_NS (2 * NS_PER_MS)
 
 static bool is_client(const struct conn *c)
@@ -51,8 +52,11 @@ static void next_step(struct front_stop *s, void (*step)(struct env_timer *t))
 static void finish(struct env_timer *t)
 {
     struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
+    struct mono now = env_mono(s->listener->o.env);
+    uint64_t waiting = front_figures(s->front).waiting;
+    if (waiting != s->waiting && now.ns - s->started.ns < STOP_NS_MAX) s->began = now;
+    s->waiting = waiting;
     if (waits(s, hub_is_working(s))) return;
-    front_goodbye(s->front);
     s->done(s->ctx);
 }
 
@@ -91,6 +95,8 @@ void front_stop_start(struct front_stop *s)
 {
     struct listener *l = s->listener;
     l->lame_duck = true;
+    s->started = env_mono(l->o.env);
+    front_goodbye(s->front);
     answers_init(&s->withheld, l->o.router, 0);
     s->withheld.only_keeps = true;
     answers_keep_unheard(&s->withheld);

@@ -17,12 +17,14 @@ struct front_stop {
     void (*done)(void *ctx);
     void *ctx;
     struct env_timer timer;
-    struct mono began; /* Of the present step. */
+    struct mono started; /* The stop. */
+    struct mono began;   /* The present step, or its last progress. */
+    uint64_t waiting;    /* The requests that were not complete at the last look. */
     struct answers withheld;
 };
 
 /* The caller has set the fields above the timer, and accepts no more clients. `done` is called
- * later, within five seconds. */
+ * later, within five seconds, or within 20 while the hub goes on completing requests. */
 void front_stop_start(struct front_stop *s);
 /* Leaves these answers with the hub. It does nothing on a server that is no front. */
 void front_stop_hand_over(struct front *front, const struct answers *answers);

@@ -25,6 +25,7 @@
 
 #define CONN_EAGER_BYTES KIB(256)       /* pending: written at once, not at the end of the turn */
 #define CONN_LINGER_NS (20 * NS_PER_MS) /* ENDING: reads on after the last words */
+#define CONN_SLOWED_LINGER_NS (500 * NS_PER_MS) /* for a hub to take what the kernel still has */
 #define CONN_ENDING_NS_MAX (2 * NS_PER_S)
 #define CONN_BLAMED_BYTES 64 /* shown of the operation that ended a connection */
 #define CONN_COMPLAINTS_MAX                                                                        \
@@ -95,6 +96,8 @@ void conn_flush(struct conn *c)
         c->blocked = false;
         if (c->state != CONN_ENDING) {
             wheel_stop(&c->deadline);
+        } else if (c->dialled && env_mono(c->listener->o.env).ns < c->share.slowed.ns) {
+            wheel_start_in(c->listener->wheel, &c->deadline, CONN_SLOWED_LINGER_NS);
         } else if (c->reason == CLOSE_SHUTDOWN) { /* There is no -ERR for a reset to destroy. */
             conn_close(c);
         } else {

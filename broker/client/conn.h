@@ -51,6 +51,7 @@ struct conn_kind {
     void (*admitted)(struct conn *c); /* The login has succeeded, or has survived a reload. */
     void (*ended)(struct conn *c);    /* May be called twice, and inside a delivery. */
     void (*freed)(struct conn *c);
+    void (*read_ahead)(struct conn *c); /* Input was added to the queue of conn_ahead.h. */
 };
 
 /* The first byte of a connection to a port with TLS shows whether it speaks TLS (conn_tls.c). */

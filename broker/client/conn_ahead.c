@@ -8,7 +8,8 @@
 bool conn_ahead_wanted(const struct conn *c)
 {
     bool slowed = (c->paused & CONN_PAUSE_RATE) != 0 && c->share.slowed_link == 0;
-    return c->ahead.queue.bytes != 0 || (slowed && c->kind == NULL && c->state == CONN_OPEN);
+    bool suits = c->kind == NULL || c->ahead.for_link;
+    return c->ahead.queue.bytes != 0 || (slowed && suits && c->state == CONN_OPEN);
 }
 
 void *conn_ahead_room(struct conn *c, size_t *bytes)
@@ -24,6 +25,7 @@ void *conn_ahead_room(struct conn *c, size_t *bytes)
 void conn_ahead_add(struct conn *c, size_t bytes)
 {
     outq_commit(&c->ahead.queue, c->ahead.queue.open + bytes);
+    if (c->kind != NULL) c->kind->read_ahead(c);
 }
 
 /* ---- after the socket has closed ---- */
@@ -68,6 +70,7 @@ bool conn_ahead_outlives(struct conn *c, int rc)
     a->rc = rc;
     conn_take(c, &a->stand_in);
     (void)conn_subs_shed(c);
+    if (c->kind != NULL) shares_lift_link(c);
     conn_flush(c);
     return true;
 }

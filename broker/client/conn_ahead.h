@@ -3,7 +3,10 @@
  * When a client closes, its kernel discards what it has not sent yet as soon as any byte is unread
  * or arrives later, such as a PubAck. So the node takes a slowed client's input into memory, and
  * parses it at the pace of the limit. If the socket closes first, the connection lives on with a
- * socket that discards its output, until all its input is parsed. Thread: loop. */
+ * socket that discards its output, until all its input is parsed.
+ *
+ * The same goes for the link of a leaf node, whose limits end with its socket: the leaf will be
+ * back with a new link, which replaces this one. Thread: loop. */
 #pragma once
 
 #include "broker/client/outq.h"
@@ -14,6 +17,7 @@ struct conn;
 struct conn_ahead {
     struct outq queue; /* Input that follows conn.rest. */
     bool reading;      /* The socket's next bytes go to the queue. */
+    bool for_link;     /* The connection is a leaf link that is read ahead like a client. */
     struct sock stand_in;
     struct env_defer closed; /* Reports the end of `stand_in`. */
     bool reported;           /* Like a real socket, it reports its end once. */

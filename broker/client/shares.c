@@ -13,6 +13,7 @@
 #define BURST_NS (100 * NS_PER_MS) /* A rate limit saves up its allowance for this long. */
 #define LINK_QUEUE_PARTS 32        /* A slowed link queues about max_pending divided by this. */
 #define LINK_POLL_NS (5 * NS_PER_MS)
+#define LINK_STOP_NS (20 * NS_PER_S) /* A front has stopped by then. */
 
 /* One rate limit. */
 struct bucket {
@@ -179,8 +180,8 @@ void shares_limit(struct conn *c, size_t bytes)
                                        user == NULL ? (struct rate_limit){0} : user->rate};
     if ((!is_limited(rates[0]) && !is_limited(rates[1])) || c->state >= CONN_ENDING) return;
     if (c->dialled) return; /* A hub would drop the link rather than wait for it. */
-    if (c->share.lifted) return;
     uint64_t now_ns = env_mono(c->listener->o.env).ns;
+    if (c->share.lifted || now_ns < c->sender->conn->share.free_until.ns) return;
     uint64_t until_ns = now_ns;
     for (size_t i = 0; i < ARRAY_COUNT(rates); i++) {
         if (!is_limited(rates[i])) continue;
@@ -207,6 +208,22 @@ bool shares_lift(struct conn *c)
     return true;
 }
 
+static void end_pause_soon(struct conn *c)
+{
+    if ((c->paused & CONN_PAUSE_RATE) != 0)
+        wheel_start_in(c->listener->wheel, &c->share.rate, NS_PER_MS);
+}
+
+void shares_lift_link(struct conn *link)
+{
+    struct conn *channel;
+    link->share.free_until.ns = env_mono(link->listener->o.env).ns + LINK_STOP_NS;
+    end_pause_soon(link);
+    for (size_t at = 0; (channel = map_next(&link->listener->channels, &at)) != NULL;) {
+        if (channel->sender->conn == link) end_pause_soon(channel);
+    }
+}
+
 bool shares_is_draining(const struct listener *l)
 {
     LIST_FOREACH (const struct conn, c, &l->conns, in_listener) {
@@ -223,8 +240,8 @@ bool shares_is_slowed(const struct conn *link)
 
 bool shares_is_congested(const struct conn *link)
 {
-    return link->out.bytes > link->listener->o.broker->max_pending / LINK_QUEUE_PARTS &&
-           shares_is_slowed(link);
+    size_t most = link->listener->o.broker->max_pending / LINK_QUEUE_PARTS;
+    return (link->share.behind || link->out.bytes > most) && shares_is_slowed(link);
 }
 
 void shares_wait_for(struct conn *c, const struct conn *link)

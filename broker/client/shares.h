@@ -24,6 +24,8 @@ struct conn_share {
     struct mono slowed;      /* The time until which the hub reads this leaf link slowly. */
     uint64_t slowed_link;    /* The cid of the link in shares_wait_for, or 0. */
     bool lifted;             /* See shares_lift. */
+    bool behind;             /* The hub has read far ahead on this leaf link (conn_ahead.h). */
+    struct mono free_until;  /* See shares_lift_link. */
     /* The deliveries from other servers (slow_receiver.h); NULL if there were none. */
     struct slow_receiver *receiver;
 };
@@ -57,11 +59,14 @@ void shares_limit(struct conn *c, size_t bytes);
 /* Ends the rate limits of a connection that a stopping node will close, so that its delayed input
  * is not lost. Returns true if it was paused by them. */
 bool shares_lift(struct conn *c);
-/* Returns true while such a connection has input left. */
+/* Suspends the rate limits of an accepted link, and of the clients behind it, for the time in which
+ * the server at its other end stops. */
+void shares_lift_link(struct conn *link);
+/* Returns true while a connection of shares_lift has input left. */
 bool shares_is_draining(const struct listener *l);
 /* Returns true if this node has dialled the leaf link, and the hub says that it slows the link. */
 bool shares_is_slowed(const struct conn *link);
-/* Returns true if the link is slowed and has a long queue. */
+/* Returns true if the link is slowed and has a long queue, here or at the hub. */
 bool shares_is_congested(const struct conn *link);
 /* Pauses a publisher for as long as the link is congested. */
 void shares_wait_for(struct conn *c, const struct conn *link);

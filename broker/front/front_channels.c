@@ -11,7 +11,8 @@
 
 #define STOP_BYTES KIB(256) /* The front stops a client of which so much is held here. */
 #define GO_BYTES KIB(64)
-#define LINK_HELD_BYTES MIB(4) /* Beyond it, the whole link is not read. */
+/* Beyond it, the whole link is not read. A front sends less (front_queue.c). */
+#define LINK_HELD_BYTES MIB(24)
 #define STEP_REQUESTS 16
 #define HELLO_BYTES 255
 

@@ -12,7 +12,7 @@ LOGGER_CODE(FRONT_EXPIRED, "FRONT-EXPIRED",
     "Find out why the front could not reach the hub. It continues with a new session.");
 LOGGER_CODE(FRONT_UNFINISHED, "FRONT-UNFINISHED",
     "The front stops before the hub has completed all its requests, so those may be lost. Their clients have got no answer.",
-    "Check whether the hub was down, or a rate limit at the hub slowed the clients. A limit in the front's own config ends when the front stops.");
+    "Check whether the hub was down. A hub of release 0.4.0 or earlier also keeps its rate limits while a front stops.");
 LOGGER_CODE(FRONT_MISSING, "FRONT-MISSING",
     "A front that the cluster served has lost its link or its hub node without a goodbye, and has reached no node since. Its clients have no hub.",
     "Check that the front's machine and process run. If they do, read the front's log: its login or certificate may no longer be valid.");

@@ -455,6 +455,7 @@ static bool take_bye(struct hub_link *h)
 {
     if (h->said_bye) return true;
     h->said_bye = true;
+    shares_lift_link(h->link->conn);
     h->link->lame_duck = true; /* The end of the link is then no cause for a warning. */
     if (h->epoch == NULL) return true;
     h->epoch->said_bye = true;

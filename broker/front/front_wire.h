@@ -11,7 +11,7 @@
  *                             Describes the next request, if it is not just the next number.
  *   NO_INBOXES                Before the activation: announce no inboxes; I send to all of them.
  *   INBOXES                   Announce them after all.
- * 2 BYE                       The front stops on purpose.
+ * 2 BYE                       The front begins an orderly stop. The hub lifts its rate limits.
  * 2 ALIVE                     The keepalive of a link in standby.
  * 2 MARKS     consumer key and sequence, each        Before OPEN: the last deliveries that arrived.
  * 2 CLIENT    channel; text16 address, name, language, version           Opens a channel.

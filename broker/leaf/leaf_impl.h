@@ -200,7 +200,8 @@ void leaf_announce_start(struct leaf_link *link, bool at_once);
 void leaf_announce_step(struct scheduler_task *task, struct list_node *item);
 
 /* ---- leaf_messages.c ---- */
-#define LEAF_SLOW TEXT("SLOW") /* An EXT word; its payload is a number of milliseconds. */
+#define LEAF_SLOW TEXT("SLOW")     /* An EXT word; its payload is a number of milliseconds. */
+#define LEAF_BEHIND TEXT("BEHIND") /* An EXT word; its payload is "1" or "0". */
 /* Offers a permitted message to the extension, or writes it. False: it was dropped. */
 bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm);
 extern const struct sender_ops leaf_messages_sender;

@@ -307,6 +307,8 @@ static void op_extension(struct leaf_link *link, const struct parser_op *op)
     if (text_equal(op->queue, LEAF_SLOW)) {
         if (text_to_u64(op->body, &ms) && ms <= UINT32_MAX)
             link->conn->share.slowed.ns = env_mono(link->leaf->env).ns + ms * NS_PER_MS;
+    } else if (text_equal(op->queue, LEAF_BEHIND)) {
+        if (link->dialled) link->conn->share.behind = text_equal(op->body, TEXT("1"));
     } else if (text_equal(op->queue, LEAF_PULSE)) {
         link->pulses |= link->dialled;
     } else if (!text_equal(op->queue, ACTIVATE)) {
@@ -364,7 +366,8 @@ struct leaf_link *leaf_link_new(struct leaf *l, struct sock *s)
                                           .info = leaf_handshake_write_info,
                                           .admitted = leaf_handshake_admitted,
                                           .ended = on_ended,
-                                          .freed = on_freed};
+                                          .freed = on_freed,
+                                          .read_ahead = leaf_messages_tell_behind};
     struct leaf_link *link = check_alloc(sizeof *link);
     link->leaf = l;
     char **const texts[] = {&link->id, &link->name, &link->cluster, &link->domain, &link->account};

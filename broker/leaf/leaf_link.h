@@ -166,3 +166,7 @@ void leaf_messages_drop(struct leaf_link *link, struct text subject, const char 
 void leaf_send_extension(struct leaf_link *link, struct text words, struct text payload);
 /* Checks and routes a message as if it had just arrived, without the `incoming` hook. */
 void leaf_receive_message(struct leaf_link *link, const struct leaf_message *lm);
+/* Tells a Gannet that has dialled when much of its input waits here unparsed, and when that ends.
+ * It pauses its publishers meanwhile, so that all that it has accepted still fits here if it stops.
+ */
+void leaf_messages_tell_behind(struct conn *c);

@@ -22,6 +22,7 @@
     8 /* A reply subject has at least so many before the `@`; names may hold one too. */
 #define STORED_SUBJECT_BYTES_MAX (LIMIT_CONTROL_LINE_BYTES / 4)
 #define SLOW_NOTICE_NS (2 * NS_PER_S) /* A notice outlasts the pause by half to all of this. */
+#define BEHIND_BYTES KIB(512)
 
 void leaf_messages_drop(struct leaf_link *link, struct text subject, const char *why)
 {
@@ -238,6 +239,14 @@ static void take_stored_subject(struct message *m)
     }
 }
 
+void leaf_messages_tell_behind(struct conn *c)
+{
+    bool behind = c->ahead.queue.bytes > (c->share.behind ? BEHIND_BYTES / 2 : BEHIND_BYTES);
+    if (behind == c->share.behind || c->dialled || c->link->hello == NULL) return;
+    c->share.behind = behind;
+    leaf_send_extension(c->link, LEAF_BEHIND, behind ? TEXT("1") : TEXT("0"));
+}
+
 /* Tells a Gannet that has dialled for how many milliseconds this node will read slowly. That node
  * then pauses its own publishers, instead of closing the link as a slow consumer. */
 static void tell_slowed(struct leaf_link *link)
@@ -271,5 +280,7 @@ void leaf_messages_received(struct leaf_link *link, const struct parser_op *op, 
     take_stored_subject(&lm.m);
     (link->extension != NULL ? link->hooks->incoming : leaf_receive_message)(link, &lm);
     conn_published(c);
+    c->ahead.for_link = !link->dialled && link->extension == NULL;
     tell_slowed(link);
+    leaf_messages_tell_behind(c);
 }

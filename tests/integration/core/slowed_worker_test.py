@@ -226,9 +226,12 @@ def test_a_server_that_stops_takes_the_acks_that_it_has_delayed(env, place, numb
     eventually(lambda: info(home.login("free"), "S", "C")["num_ack_pending"] == 0)
 
 
-def test_a_front_that_stops_warns_of_requests_that_the_hub_delays(env):
-    home, away = start(env, "front", worker=NO_LIMIT, link="max_msgs_per_second: 1")
-    push_jobs(home)
-    with finish_jobs(away):
+@pytest.mark.parametrize("place", ["front", "leaf"])
+def test_a_hub_takes_the_delayed_acks_of_a_server_that_stops(env, place):
+    home, away = start(env, place, worker=NO_LIMIT, link="max_msgs_per_second: 1")
+    push_jobs(home, ack_wait=600 * SECOND).close()
+    with finish_jobs(away) as worker:
+        worker.flush()
         away.stop()
-    assert "FRONT-UNFINISHED" in away.log()
+    assert "FRONT-UNFINISHED" not in away.log()
+    eventually(lambda: info(home.login("free"), "S", "C")["num_ack_pending"] == 0)

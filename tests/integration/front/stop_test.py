@@ -1,11 +1,14 @@
 """An orderly stop of a front, a leaf or a hub node loses no answer and no publish."""
 
+import concurrent.futures
+import contextlib
 import signal
 import socket
 
 import pytest
 
 import fronts
+import natsraw
 from servers import WAIT_S, eventually
 
 
@@ -86,3 +89,89 @@ def test_an_answer_outlasts_the_restart_of_a_front_before_the_hub_is_upgraded(ma
     front = served(hub.front())
     stop_with_a_request_in_flight(hub, front)
     assert answers_at(front.start())[1].next(WAIT_S).json()["seq"] == 1
+
+
+def test_a_front_that_stops_warns_of_requests_that_the_hub_has_not_completed(make_hub):
+    hub = make_hub()
+    front = served(hub.front())
+    hub.cables["n1"].to_hub.clear()
+    with front.client() as client:
+        client.pub("s.a")
+        client.flush()
+        front.stop()
+    assert "FRONT-UNFINISHED" in front.log()
+
+
+# ---- rate limits ----
+
+LIMITED = """accounts {{ A {{ jetstream: enabled,
+  users: [ {{ user: link, password: p, {} }}, {{ user: free, password: p }} ] }} }}"""
+
+
+def limited(make_hub, kind, limit, size=1):
+    """Returns a hub with a limit for the link, and a front or a leaf whose publishes reach the stream."""
+    hub = make_hub(size, LIMITED.format(limit), "free")
+    edge = hub.front(login="link:p@", more="jetstream { store_dir: STORE, domain: edge }" if kind == "leaf" else "")
+    with edge.client() as client:
+        eventually(lambda: client.js_pub("s.first"), 2 * WAIT_S, "the link")
+    return hub, edge
+
+
+def stored(node):
+    with node.login("free") as client:
+        return client.api("STREAM.INFO.S")["state"]["messages"] - 1
+
+
+@pytest.mark.parametrize("stops", ["edge", "edge in lame duck mode", "hub", "both"])
+@pytest.mark.parametrize("kind", ["front", "leaf"])
+def test_a_stop_loses_no_publish_that_the_hubs_limit_delays(make_hub, kind, stops):
+    hub, edge = limited(make_hub, kind, "max_msgs_per_second: 5")
+    node, clients = hub.nodes[0], [edge.client() for _ in range(3)]
+    for client in clients:
+        client.send((b"PUB s.a 100\r\n" + bytes(100) + b"\r\n") * 1000)
+        client.flush()
+    assert stored(node) < 3000
+    if stops != "hub":
+        for client in clients if "lame duck" in stops else ():
+            client.close()
+        edge.stop(signal.SIGUSR2 if "lame duck" in stops else signal.SIGTERM)
+    if stops in ("hub", "both"):
+        node.stop()
+        node.configure(node.config_text.replace("second: 5", "second: -1")).start()
+    eventually(lambda: stored(node) == 3000, WAIT_S, "all publishes")
+
+
+@pytest.mark.parametrize("kind", ["front", "leaf"])
+def test_a_stop_during_a_flood_loses_no_flushed_publish(make_hub, kind):
+    hub, edge = limited(make_hub, kind, "max_bytes_per_second: 100000")
+    clients = [edge.client() for _ in range(20)]
+    flushed = [0] * len(clients)
+
+    def flood(number):
+        with contextlib.suppress(OSError, natsraw.Closed, natsraw.Timeout):
+            while True:
+                clients[number].send((b"PUB s.a 10000\r\n" + bytes(10000) + b"\r\n") * 10)
+                clients[number].flush(1)  # It times out once the server has paused the client.
+                flushed[number] += 10
+
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        list(pool.map(flood, range(len(clients))))
+    assert stored(hub.nodes[0]) < sum(flushed)
+    edge.stop()
+    eventually(lambda: stored(hub.nodes[0]) >= sum(flushed), WAIT_S, "the flushed publishes")
+
+
+def test_clients_that_the_hubs_limit_pauses_hold_up_no_other_client(make_hub):
+    hub, front = limited(make_hub, "front", "max_msgs_per_second: 100")
+    bulks, quiet = [front.client() for _ in range(20)], front.client()
+    for bulk in bulks:
+        bulk.send((b"PUB s.a 1000\r\n" + bytes(1000) + b"\r\n") * 400)
+        bulk.flush()
+
+    def held():
+        return hub.nodes[0].json("/leafz")["front_sessions"][0]["held_bytes"]
+
+    eventually(lambda: held() > 4 << 20, WAIT_S, "the requests at the hub")
+    for _ in range(3):
+        quiet.js_pub("s.b", timeout=WAIT_S)
+    assert stored(hub.nodes[0]) < 4000 and held() > 4 << 20
