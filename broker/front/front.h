@@ -43,6 +43,7 @@ struct front_departure {
     struct account *account;
     /* The client closed or reset the connection, and the front was not in lame duck mode. */
     bool by_client;
+    bool owns_keys; /* It may have written a key with an owner. */
     /* The deliveries that it may not have acknowledged. Each run is three varints: the
      * recall_consumer_key, the first consumer sequence, and a count. */
     struct reader deliveries;

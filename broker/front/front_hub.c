@@ -544,6 +544,10 @@ void front_hub_activated(struct leaf_link *link)
     LIST_FOREACH_SAFE (struct hub_link, other, &h->hub->links, in_hub) {
         if (other->link->state == LEAF_DOWN) front_hub_remove(other->link);
     }
+    /* The front has named these clients before it activated the link. They may have written keys
+     * through another node. */
+    LIST_FOREACH (const struct front_channel, c, &h->channels.list, node)
+        c->conn->sender->owns_keys |= h->epoch != NULL && h->epoch->number > 1;
     open_if_announced(h);
 }
 

@@ -128,6 +128,7 @@ static bool take_close(struct hub_link *h, struct reader *r)
     d.deliveries = *r;
     if (!skip_runs(r)) return false;
     if (h->from == 0 || !list_empty(&channel->held)) return false;
+    d.owns_keys = channel->conn->sender->owns_keys;
     d.request = next_request(h);
     if (d.request == NULL) return false;
     front_channels_close(channel);

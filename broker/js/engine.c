@@ -46,6 +46,7 @@
 #include "broker/js/stream/early_acks.h"
 #include "broker/js/stream/fast.h"
 #include "broker/js/stream/hold.h"
+#include "broker/js/stream/key_owner.h"
 #include "broker/js/stream/new_subjects.h"
 #include "broker/js/stream/pressure.h"
 #include "broker/js/stream/publish.h"
@@ -264,7 +265,7 @@ static void on_appended(void *ctx, struct stream *s, const struct store_msg *m)
     struct engine *e = ctx;
     struct js_stream *js = s->engine;
     propose_account(e->o.group, s->account_id);
-    if (s->config.owned_keys && m->body.bytes == 0 && e->marker_stored != NULL)
+    if (s->config.owned_keys && e->marker_stored != NULL && key_owner_is_marker(m))
         e->marker_stored(e->fronts_ctx, js, m->header);
     if (e->leads) e->expiry_dirty = true;
     if (js->reader_count != 0) copy_wake_readers(js);

@@ -114,6 +114,7 @@ static void on_client_left(void *ctx, const struct front_departure *d)
     const struct front_epoch *epoch = d->request->epoch;
     if (!is_active(l) || !d->by_client) return;
     lost_deliveries_of_client(&l->deliveries, d);
+    if (!d->owns_keys) return;
     withdrawal_closed(&l->withdrawals, d->account, epoch->holder, d->request->channel ^ epoch->salt,
                       d->request);
 }

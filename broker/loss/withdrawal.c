@@ -12,6 +12,7 @@
 #define SCAN_MAX 256
 #define IN_FLIGHT_MAX 256
 #define FULL_DISK_REST_NS (100 * NS_PER_MS)
+#define FULL_DISK_BYTES KIB(256) /* Full disks still take so much from their reserve. */
 /* The closed clients of an account that may wait for disk space. */
 #define FULL_DISK_CLOSED_MAX 65536
 #define KEPT_VALUE_BYTES_MAX (LIMIT_HEADER_BYTES / 4 * 3 - 512)
@@ -50,6 +51,17 @@ struct withdrawal_change {
 static uint64_t client_key(uint64_t process, uint64_t client)
 {
     return map_hash(process, (struct text){(const char *)&client, sizeof client});
+}
+
+static bool waits_for_disk(struct withdrawals *w)
+{
+    if (!w->engine->disk_full) w->full_disk_bytes = 0;
+    return w->full_disk_bytes >= FULL_DISK_BYTES;
+}
+
+static bool passes_limits(const struct engine *e)
+{
+    return state_level(e->o.state) >= LEVEL_WITHDRAWALS;
 }
 
 static void release_requests(struct withdrawal_pass *p)
@@ -187,6 +199,7 @@ static void propose(struct withdrawal_pass *p,
     int64_t ttl_ns = header_read_ttl(writer_all(header));
     const struct command_publish command = {.stream = k->stream->stream->id,
                                             .flags = PUBLISH_EXPECT_SUBJECT_SEQ |
+                                                     (passes_limits(e) ? PUBLISH_WITHDRAWAL : 0) |
                                                      (ttl_ns != 0 ? PUBLISH_TTL : 0),
                                             .subject = k->m->subject,
                                             .header = writer_all(header),
@@ -206,36 +219,73 @@ static void propose(struct withdrawal_pass *p,
                                     .races = k->withdrawn && reason != NULL};
     list_push_back(&p->all->changes, &c->node);
     p->in_flight++;
+    if (e->disk_full) p->all->full_disk_bytes += entry_publish_bytes(&command);
     entry_put_publish(propose_open(e->o.group, entry_publish_bytes(&command)), &command);
     propose_close(e->o.group, &c->proposal);
     writer_free(header);
 }
 
-static void put_kept_value(struct writer *w, const struct owned_key *k)
+static bool fits(const struct owned_key *k, const struct writer *header, size_t body_bytes)
 {
-    struct text body = k->m->body;
+    const struct engine *e = k->stream->engine;
+    size_t bytes = header->bytes + 2;
+    if (!passes_limits(e)) return key_owner_fits(k->stream, bytes, body_bytes);
+    return bytes <= LIMIT_HEADER_BYTES && bytes + body_bytes <= e->o.max_payload;
+}
+
+/* A `Nats-` header was an instruction for the original put, and would be carried out again. */
+static void put_kept_headers(struct writer *w, const struct owned_key *k)
+{
+    struct header_field field;
+    for (struct text rest = header_fields(k->m->header); header_next(&rest, &field);) {
+        if (text_starts(field.name, TEXT("Nats-")) || key_owner_is_header(field.name)) continue;
+        writer_put(w, KEY_OWNER_KEPT ": ", sizeof KEY_OWNER_KEPT + 1);
+        writer_put(w, field.line.at, field.line.bytes);
+    }
+}
+
+/* Adds all that a return needs to a marker, and sets its body. Returns false, and adds nothing, if
+ * the marker would be too large. */
+static bool put_kept_value(struct writer *w, const struct owned_key *k, struct text *body)
+{
+    struct text value = k->m->body;
+    bool whole = passes_limits(k->stream->engine);
     size_t before = w->bytes;
-    if (body.bytes > KEPT_VALUE_BYTES_MAX) return;
-    char *encoded = check_alloc(base64_chars(body.bytes) + 1);
-    base64_encode(body.at, body.bytes, encoded);
     put_lifetime(w, k);
-    header_put_line(w, KEY_OWNER_VALUE, text_of(encoded));
-    free(encoded);
-    if (!key_owner_fits(k->stream, w->bytes + 2, 0)) w->bytes = before;
+    if (whole) put_kept_headers(w, k);
+    size_t without_value = w->bytes;
+    if (value.bytes <= KEPT_VALUE_BYTES_MAX) {
+        char *encoded = check_alloc(base64_chars(value.bytes) + 1);
+        base64_encode(value.at, value.bytes, encoded);
+        header_put_line(w, KEY_OWNER_VALUE, text_of(encoded));
+        free(encoded);
+        if (fits(k, w, 0)) return true;
+    }
+    w->bytes = without_value;
+    if (whole && fits(k, w, value.bytes)) {
+        *body = value;
+        return true;
+    }
+    w->bytes = before;
+    return false;
 }
 
 static void withdraw(struct withdrawal_pass *p, const struct owned_key *k, const char *reason)
 {
     struct writer w = {0};
+    struct text body = {0};
     start_header(&w, k);
     header_put_line(&w, "KV-Operation", TEXT("DEL"));
     header_put_line(&w, KEY_OWNER_WITHDRAWN, text_of(reason));
-    if (strcmp(reason, REASON_SILENT) == 0) put_kept_value(&w, k);
-    if (!key_owner_fits(k->stream, w.bytes + 2, 0)) {
+    if (strcmp(reason, REASON_SILENT) == 0 && !put_kept_value(&w, k, &body)) {
+        writer_free(&w); /* The owner may be alive, and its value could not come back. */
+        return;
+    }
+    if (!fits(k, &w, body.bytes)) {
         w.bytes = 0;
         writer_put(&w, "NATS/1.0\r\nKV-Operation: DEL\r\n", 29);
     }
-    propose(p, k, &w, (struct text){0}, reason);
+    propose(p, k, &w, body, reason);
 }
 
 static void put_back(struct withdrawal_pass *p, const struct owned_key *k)
@@ -245,9 +295,16 @@ static void put_back(struct withdrawal_pass *p, const struct owned_key *k)
     size_t bytes = 0;
     if (encoded.bytes == 0 || base64_decode(encoded, value, encoded.bytes, &bytes)) {
         struct writer w = {0};
+        struct header_field field;
         start_header(&w, k);
         put_lifetime(&w, k);
-        propose(p, k, &w, (struct text){(const char *)value, bytes}, NULL);
+        for (struct text rest = header_fields(k->m->header); header_next(&rest, &field);) {
+            if (!text_equal(field.name, TEXT(KEY_OWNER_KEPT))) continue;
+            writer_put(&w, field.value.at, field.value.bytes);
+            writer_put(&w, "\r\n", 2);
+        }
+        struct text decoded = {(const char *)value, bytes};
+        propose(p, k, &w, encoded.bytes == 0 ? k->m->body : decoded, NULL);
     }
     free(value);
 }
@@ -332,6 +389,9 @@ static void on_due(struct wheel_entry *e)
 static void pass_finish(struct withdrawal_pass *p)
 {
     struct engine *e = p->all->engine;
+    struct withdrawal_pass *next = map_get_u64(&p->all->waiting, (uintptr_t)p->account);
+    (void)map_take_u64(&p->all->running, (uintptr_t)p->account);
+    if (next != NULL) scheduler_push(&p->all->task, &next->in_task);
     if (p->due_ns == 0) {
         pass_end(p);
         return;
@@ -349,16 +409,20 @@ static void step(struct scheduler_task *task, struct list_node *item)
 {
     struct withdrawal_pass *p = CONTAINER_OF(item, struct withdrawal_pass, in_task);
     struct engine *e = p->all->engine;
-    if (e->started && e->disk_full) {
+    struct withdrawal_pass *next = map_get_u64(&p->all->waiting, (uintptr_t)p->account);
+    if (e->started && waits_for_disk(p->all)) {
         /* An open request would keep its front's window from advancing, also for reads. */
         release_requests(p);
+        if (next != NULL) release_requests(next);
         store_cursor_close(&p->cursor);
         scheduler_rest(task, FULL_DISK_REST_NS);
         scheduler_push(task, item);
         return;
     }
-    if (map_get_u64(&p->all->waiting, (uintptr_t)p->account) == p)
+    if (next == p) {
         (void)map_take_u64(&p->all->waiting, (uintptr_t)p->account);
+        map_put_u64(&p->all->running, (uintptr_t)p->account, p);
+    }
     const struct stream *s =
         state_stream_after(e->o.state, text_of(p->account->name), text_of(p->done));
     if (s == NULL || !e->started) {
@@ -386,13 +450,39 @@ static struct withdrawal_pass *next_pass(struct withdrawals *w, struct account *
     p->due.cb = on_due;
     map_put_u64(&w->waiting, (uintptr_t)account, p);
     list_push_back(&w->all, &p->node);
-    scheduler_push(&w->task, &p->in_task);
+    if (map_get_u64(&w->running, (uintptr_t)account) == NULL) scheduler_push(&w->task, &p->in_task);
     return p;
+}
+
+static bool is_linked(const struct account *a)
+{
+    return a->links.import_count + a->links.export_count != 0;
+}
+
+/* Returns whether the stream is a bucket that a client of another, linked account may write. */
+static bool may_be_imported(const struct js_stream *js, const struct account *writer)
+{
+    return js->stream != NULL && key_owner_applies(js->stream) && js->account != writer &&
+           is_linked(js->account);
 }
 
 void withdrawal_look(struct withdrawals *w, struct account *account)
 {
     (void)next_pass(w, account);
+    if (!is_linked(account)) return;
+    LIST_FOREACH (const struct js_stream, js, &w->engine->streams, node) {
+        if (may_be_imported(js, account)) (void)next_pass(w, js->account);
+    }
+}
+
+static void add_closed(struct withdrawal_pass *p, uint64_t key, struct front_request *request)
+{
+    bool waits = waits_for_disk(p->all);
+    if (waits && p->closed.count >= FULL_DISK_CLOSED_MAX) return;
+    if (map_get_u64(&p->closed, key) == NULL) map_put_u64(&p->closed, key, p);
+    if (request == NULL || waits) return;
+    ARRAY_ROOM(p->requests, p->request_max, p->request_count + 1, 8);
+    p->requests[p->request_count++] = front_request_ref(request);
 }
 
 void withdrawal_closed(struct withdrawals *w,
@@ -401,14 +491,12 @@ void withdrawal_closed(struct withdrawals *w,
                        uint64_t client,
                        struct front_request *request)
 {
-    struct withdrawal_pass *p = next_pass(w, account);
-    uint64_t key = client_key(process, client);
-    bool waits = w->engine->disk_full;
-    if (waits && p->closed.count >= FULL_DISK_CLOSED_MAX) return;
-    if (map_get_u64(&p->closed, key) == NULL) map_put_u64(&p->closed, key, p);
-    if (request == NULL || waits) return;
-    ARRAY_ROOM(p->requests, p->request_max, p->request_count + 1, 8);
-    p->requests[p->request_count++] = front_request_ref(request);
+    add_closed(next_pass(w, account), client_key(process, client), request);
+    if (!is_linked(account)) return;
+    LIST_FOREACH (const struct js_stream, js, &w->engine->streams, node) {
+        if (may_be_imported(js, account))
+            add_closed(next_pass(w, js->account), client_key(process, client), request);
+    }
 }
 
 void withdrawal_start(struct withdrawals *w)
@@ -428,4 +516,5 @@ void withdrawal_stop(struct withdrawals *w)
     }
     scheduler_task_close(&w->task);
     map_free(&w->waiting);
+    map_free(&w->running);
 }

@@ -282,7 +282,7 @@ struct engine {
     void *epoch_ctx;
     /* Set by broker/loss: a peer has sent ENGINE_FRONTS. */
     void (*fronts_reported)(void *ctx, node_id from, struct reader *r);
-    /* The same: a bucket with owned keys has stored a message without a body. */
+    /* The same: a bucket with owned keys has stored a delete marker. */
     void (*marker_stored)(void *ctx, const struct js_stream *js, struct text header);
     void *fronts_ctx;
     struct map silent;        /* On the leader: the holders of the fronts that have fallen silent. */

@@ -26,11 +26,12 @@ bool key_owner_fits(const struct js_stream *js, size_t header_bytes, size_t body
            (most <= 0 || bytes <= (uint64_t)most);
 }
 
-/* A writer of another account has no key here: its loss makes only its own account look. */
+/* Before level 7, the loss of a writer makes only its own account look for its keys. */
 static bool find_owner(const struct js_stream *js, const struct message *m, struct key_owner *out)
 {
     const struct front_request *r = m->request;
-    if (m->imported || m->from == NULL) return false;
+    if (m->from == NULL) return false;
+    if (m->imported && state_level(js->stream->state) < LEVEL_WITHDRAWALS) return false;
     if (r != NULL) {
         if (r->channel == 0) return false;
         *out = (struct key_owner){r->epoch->holder, r->channel ^ r->epoch->salt,
@@ -38,10 +39,10 @@ static bool find_owner(const struct js_stream *js, const struct message *m, stru
     } else if (m->from->kind == SENDER_CLIENT) {
         const struct engine *e = js->engine;
         *out = (struct key_owner){key_owner_process(e), m->from->id, text_of(e->o.server_name)};
-        m->from->owns_keys = true;
     } else {
         return false;
     }
+    m->from->owns_keys = true;
     return out->process != 0 && out->client != 0;
 }
 
@@ -59,11 +60,11 @@ static void put_owner(struct writer *w, const struct key_owner *owner)
     header_put_line(w, KEY_OWNER_HEADER, (struct text){value, bytes});
 }
 
-static bool is_ours(struct text name)
+bool key_owner_is_header(struct text name)
 {
-    return text_has_word(
-        TEXT(KEY_OWNER_HEADER " " KEY_OWNER_WITHDRAWN " " KEY_OWNER_VALUE " " KEY_OWNER_WRITTEN),
-        name);
+    return text_has_word(TEXT(KEY_OWNER_HEADER " " KEY_OWNER_WITHDRAWN " " KEY_OWNER_VALUE
+                                               " " KEY_OWNER_WRITTEN " " KEY_OWNER_KEPT),
+                         name);
 }
 
 struct text key_owner_stamp(const struct js_stream *js,
@@ -77,7 +78,7 @@ struct text key_owner_stamp(const struct js_stream *js,
     writer_init(&w, header.bytes + 200);
     writer_put(&w, "NATS/1.0\r\n", 10);
     for (struct text rest = header_fields(header); header_next(&rest, &field);) {
-        if (!is_ours(field.name)) writer_put(&w, field.line.at, field.line.bytes);
+        if (!key_owner_is_header(field.name)) writer_put(&w, field.line.at, field.line.bytes);
     }
     size_t without_owner = w.bytes;
     bool deletes = header_find(header, "KV-Operation").bytes != 0;
@@ -98,4 +99,9 @@ bool key_owner_read(struct text header, struct key_owner *out)
     bool valid = text_to_u64(text_cut(&rest, ' '), &out->client);
     out->machine = rest;
     return valid;
+}
+
+bool key_owner_is_marker(const struct store_msg *m)
+{
+    return m->body.bytes == 0 || header_find(m->header, KEY_OWNER_WITHDRAWN).bytes != 0;
 }

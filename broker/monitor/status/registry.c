@@ -76,7 +76,7 @@ bool registry_step(struct registry *r, struct json_out *j, uint64_t *work)
     struct store_cursor cursor = {.patient = true};
     struct store_msg m;
     int rc = store_next(s->store, &r->next, NULL, 0, SCAN_MAX, &cursor, &m);
-    if (rc == 0 && m.body.bytes != 0 && m.body.bytes <= VALUE_BYTES_MAX) {
+    if (rc == 0 && !key_owner_is_marker(&m) && m.body.bytes <= VALUE_BYTES_MAX) {
         write_service(r, &m, j);
         *work += DECODE_WORK * m.body.bytes;
     }

@@ -53,11 +53,6 @@ static struct service_name service_of(struct text subject)
     return name;
 }
 
-static bool is_value(const struct store_msg *m)
-{
-    return m->body.bytes != 0;
-}
-
 /* The service has an instance, or a newer withdrawal. */
 static void note_superseded(struct withdrawn *w, uint32_t stream, const struct store_msg *m)
 {
@@ -99,7 +94,7 @@ static void follow(struct withdrawn *w, const struct stream *s, struct position 
     int rc = 0;
     while ((rc == 0 || rc == E_AGAIN) && (*reads)++ < READS_MAX) {
         rc = store_next(s->store, &p->next, NULL, 0, SCAN_MAX, &cursor, &m);
-        if (rc == 0 && is_value(&m)) note_superseded(w, s->id, &m);
+        if (rc == 0 && !key_owner_is_marker(&m)) note_superseded(w, s->id, &m);
         if (rc == 0 && note_marker(w, s->id, &m)) {
             p->older = 1;
             p->older_end = m.seq;
@@ -107,7 +102,7 @@ static void follow(struct withdrawn *w, const struct stream *s, struct position 
     }
     for (rc = 0; p->older != 0 && rc != E_BUSY && (*reads)++ < READS_MAX;) {
         rc = store_next(s->store, &p->older, NULL, 0, SCAN_MAX, &cursor, &m);
-        if (rc == 0 && is_value(&m)) note_superseded(w, s->id, &m);
+        if (rc == 0 && !key_owner_is_marker(&m)) note_superseded(w, s->id, &m);
         bool goes_on = rc == 0 || rc == E_AGAIN || rc == E_BUSY;
         if (!goes_on || p->older > p->older_end) p->older = 0;
     }

@@ -160,7 +160,9 @@ static const char *refusing_limit(struct stream *s,
         return "maximum messages exceeded";
     if (config->max_bytes > 0 && all > (uint64_t)config->max_bytes) {
         if (replaces && ahead->of_subject == 0) less = bytes_replaced(s, c->subject);
-        if (all - less > (uint64_t)config->max_bytes) return "maximum bytes exceeded";
+        /* Withdrawals may take a bucket beyond its limit. The living must still renew their keys. */
+        bool renews = bytes <= less && config->owned_keys && state_level(s->state) >= LEVEL_WITHDRAWALS;
+        if (all - less > (uint64_t)config->max_bytes && !renews) return "maximum bytes exceeded";
     }
     ahead->msgs += replaces ? 0 : 1;
     ahead->bytes += bytes - less; /* modulo 2^64: also downwards */
@@ -207,6 +209,7 @@ int apply_publish_sizes(struct apply *a,
 {
     uint32_t checks = s->apply->checks;
     uint64_t bytes = bytes_of(c);
+    if (c->flags & PUBLISH_WITHDRAWAL) checks &= ~(uint32_t)(CHECK_MSG_SIZE | CHECK_ACCOUNT | CHECK_DISCARD_NEW);
     if (c->header.bytes > LIMIT_HEADER_BYTES)
         return apply_refuse(a, JS_STREAM_HEADER_EXCEEDS_MAXIMUM);
     if (!has_sequence(s, ahead->before))
@@ -225,7 +228,9 @@ int apply_publish_sizes(struct apply *a,
         return apply_refuse(a, JS_INSUFFICIENT_RESOURCES);
     const char *limit = (checks & CHECK_DISCARD_NEW) ? refusing_limit(s, c, bytes, ahead) : NULL;
     /* A message that alone is too large would push out all others and then itself. */
-    if ((checks & CHECK_LIMITS) && s->config.max_bytes > 0 && bytes > (uint64_t)s->config.max_bytes)
+    bool pushes = s->config.discard != DISCARD_NEW || (c->flags & PUBLISH_WITHDRAWAL) == 0;
+    if ((checks & CHECK_LIMITS) && pushes && s->config.max_bytes > 0 &&
+        bytes > (uint64_t)s->config.max_bytes)
         limit = "maximum bytes exceeded";
     return limit == NULL ? 0 : apply_fail(a, JS_STREAM_STORE_FAILED, "%s", limit);
 }

@@ -6,6 +6,7 @@ import json
 import signal
 import socket
 import time
+from pathlib import Path
 
 import pytest
 
@@ -79,7 +80,7 @@ def look_up(node, key):
     header = base64.b64decode(message.get("hdrs", "")).decode()
     if "KV-Operation: DEL" not in header:
         return base64.b64decode(message["data"])
-    assert not message.get("data")
+    assert not message.get("data") or len(message["data"]) > 47 << 10
     return header.split("Gannet-Withdrawn: ")[1].split()[0]
 
 
@@ -210,6 +211,102 @@ def test_a_key_that_comes_back_keeps_its_ttl(make_hub):
         there.send_signal(signal.SIGCONT)
         wait_key(node, "key", b"address")
         wait_key(node, "key", None)
+
+
+@pytest.mark.parametrize("size", [7, 200_000])
+def test_a_key_comes_back_whole(make_hub, size):
+    hub = make_hub(max_msg_size=size + 200)
+    node = hub.nodes[0]
+    _, there = served(hub, "here", "there")
+    with there.client() as client:
+        client.js_pub(PREFIX + "key", b"v" * size, headers={"Zone": "a: b", "Nats-Msg-Id": "1"})
+        there.send_signal(signal.SIGSTOP)
+        wait_key(node, "key", "silent")
+        there.send_signal(signal.SIGCONT)
+        wait_key(node, "key", b"v" * size)
+        message = node.api(f"STREAM.MSG.GET.{BUCKET}", {"last_by_subj": PREFIX + "key"})["message"]
+        header = base64.b64decode(message["hdrs"])
+        assert b"\r\nZone: a: b\r\n" in header and b"Nats-Msg-Id" not in header
+
+
+@pytest.mark.parametrize("limit", ["max_bytes", "max_msgs", "discard_new_per_subject"])
+def test_a_full_bucket_withdraws_and_puts_back(make_hub, limit):
+    history = 5 if limit == "max_msgs" else 1
+    hub = make_hub(max_msgs_per_subject=history, discard="new")
+    node = hub.nodes[0]
+    here, there = served(hub, "here", "there")
+    living, dying, silent = register(here, "living"), register(here, "dying"), register(there, "silent")
+    info = node.api(f"STREAM.INFO.{BUCKET}")
+    full = {"max_bytes": info["state"]["bytes"], "max_msgs": 3, "discard_new_per_subject": True}
+    node.api(f"STREAM.UPDATE.{BUCKET}", info["config"] | {limit: full[limit]})
+    dying.close()
+    wait_key(node, "dying", "closed")
+    there.send_signal(signal.SIGSTOP)
+    wait_key(node, "silent", "silent")
+    there.send_signal(signal.SIGCONT)
+    wait_key(node, "silent", b"address")
+    if limit == "max_bytes":
+        living.js_pub(PREFIX + "living", b"renewed")
+    with pytest.raises(natsraw.ApiError):
+        living.js_pub(PREFIX + "living", b"a longer address")
+    silent.close()
+
+
+def test_a_client_without_keys_starts_no_pass_over_the_bucket(make_hub):
+    hub = make_hub()
+    node = hub.nodes[0]
+    (front,) = served(hub, "f1")
+    writer = node.client()
+    writer.send(b"".join(b"PUB %s%d 1\r\nx\r\n" % (PREFIX.encode(), key) for key in range(100_000)))
+    writer.js_pub(PREFIX + "last", timeout=WAIT_S)
+
+    def work_of(visits, subject):
+        """Returns the CPU time of the node's event loop for clients that publish and leave."""
+        stat = Path(f"/proc/{node.process.pid}/schedstat")
+        before = int(stat.read_text().split()[0])
+        for _ in range(visits):
+            with front.client() as visitor:
+                visitor.js_pub(subject)
+            eventually(lambda: fronts.session_of(front)["clients"] == 0, WAIT_S, every=0.01)
+        return int(stat.read_text().split()[0]) - before
+
+    assert work_of(20, "events") < work_of(5, PREFIX + "key")
+
+
+def test_a_key_that_was_written_before_a_switch_is_withdrawn(make_hub):
+    hub = make_hub()
+    (front,) = served(hub, "f1")
+    client = register(front, "key")
+    hub.nodes[0].restart()
+    client.api("INFO", timeout=WAIT_S)
+    client.close()
+    wait_key(hub.nodes[0], "key", "closed")
+
+
+@pytest.mark.parametrize("through", ["front", "direct"])
+def test_a_key_that_was_written_through_an_import_is_withdrawn(make_hub, through):
+    accounts = f"""no_auth_user: a
+    accounts {{
+      A {{ jetstream: enabled, users: [{{ user: a, password: p }}], exports: [{{ service: "{PREFIX}>" }}] }}
+      B {{ users: [{{ user: b, password: p }}], imports: [{{ service: {{ account: A, subject: "{PREFIX}>" }} }}] }}
+    }}"""
+    hub = make_hub(more=accounts)
+    node = hub.nodes[0]
+    if through == "direct":
+        client = node.login("b")
+    else:
+        here, there = (hub.front(name, "b:p@") for name in ("here", "there"))
+        for front in (here, there):
+            wait_linked(hub, front)
+        client = there.client()
+    client.js_pub(PREFIX + "key", b"address")
+    if through == "front":
+        there.send_signal(signal.SIGSTOP)
+        wait_key(node, "key", "silent")
+        there.send_signal(signal.SIGCONT)
+        wait_key(node, "key", b"address")
+    client.close()
+    wait_key(node, "key", "closed")
 
 
 def test_a_client_that_left_a_silent_front_is_withdrawn_for_good(make_hub):
@@ -543,19 +640,22 @@ def test_the_settings_wait_for_the_upgrade_of_all_nodes(env, release):
     assert look_up(new, "early") == b"address"
 
 
-def test_withdrawals_and_returns_wait_for_disk_space(make_hub):
+def test_full_disks_take_some_withdrawals_and_returns_and_the_rest_waits(make_hub):
     hub = make_hub(small_disk=True)
     node = hub.nodes[0]
     here, there = served(hub, "here", "there")
-    with register(there, "returns") as returning:
-        leaving = register(here, "leaves")
+    with register(there, "large", bytes(270_000)) as returning:
+        returning.js_pub(PREFIX + "returns", b"address")
+        early, leaving = register(here, "early"), register(here, "leaves")
         there.send_signal(signal.SIGSTOP)
         wait_key(node, "returns", "silent")
-        disks.fill(node.store, 1 << 20)
+        disks.fill(node.store, 3 << 20)
         node.wait_log("Publishes are refused")
-        leaving.close()
+        early.close()
+        wait_key(node, "early", "closed")
         there.send_signal(signal.SIGCONT)
-        returning.api("INFO")
+        wait_key(node, "large", bytes(270_000))
+        leaving.close()
         time.sleep(4)  # For three seconds after a front's return, the node looks at its keys anyway.
         assert (look_up(here, "leaves"), look_up(here, "returns")) == (b"address", "silent")
         disks.free(node.store)
