@@ -1,5 +1,7 @@
 """Policies take effect when a majority of the voters has them, whichever node leads."""
 
+import pytest
+
 import servers
 from js_helpers import make, messages, publish
 from servers import eventually
@@ -64,6 +66,7 @@ def test_a_leader_with_an_old_config_deletes_nothing(env):
         eventually(lambda node=node: messages(node.client()) == 5, what="the removals")
 
 
+@pytest.mark.releases_below(6)
 def test_policies_wait_until_all_nodes_are_upgraded(env, release):
     nodes = start(env, "", release.binary)
     publish(nodes[0].client(), "s.a", 20)

@@ -404,5 +404,6 @@ def test_upgraded_copy_replaces_its_consumer_and_keeps_the_backlog(env, sites, r
     spoke.binary = env.binary
     holds(spoke.start().wait_jetstream(), ALL=20)
     holds(hub, LOG=0)
-    eventually(lambda: old not in hub.api("CONSUMER.NAMES.LOG")["consumers"], 30, "the old consumer's end")
+    stays = release.level >= 6  # From that level on, a copy's consumer already has today's name.
+    eventually(lambda: (old in hub.api("CONSUMER.NAMES.LOG")["consumers"]) == stays, 30, "the old consumer's end")
     assert numbers(spoke, "ALL") == list(range(20)) and consumers(hub, "LOG") == 1

@@ -30,5 +30,6 @@ def test_a_mirror_reads_a_ttl_like_a_release_in_the_same_cluster(env, release):
     new, old = nodes[1].start().wait_jetstream().client(), nodes[0].wait_jetstream().client()
     for ttl in ("+2s", "3s"):
         new.js_pub("S.a", headers={"Nats-TTL": ttl})
-    eventually(lambda: js.state(new, "M")["last_seq"] == 2 and js.messages(old, "M") == 1, 30, "the second's expiry")
-    assert js.state(new, "M")["first_seq"] == js.state(old, "M")["first_seq"] == 1
+    left, first = (1, 1) if release.level < 6 else (0, 3)  # Below level 6, a mirror ignores a TTL with a sign.
+    eventually(lambda: js.state(new, "M")["last_seq"] == 2 and js.messages(old, "M") == left, 30, "the expiry")
+    assert js.state(new, "M")["first_seq"] == js.state(old, "M")["first_seq"] == first
