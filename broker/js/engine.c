@@ -237,10 +237,16 @@ static void on_stream_updated(void *ctx, struct stream *s)
     engine_stream_dirty(js);
     advisory_stream(s->engine, "UPDATED", "modify");
 }
+/* Returns the restored stream that has just taken this one's name, or NULL. */
+static struct stream *replacement_of(const struct stream *s)
+{
+    struct text name = text_of(((const struct js_stream *)s->engine)->name);
+    return text_equal(name, s->config.name) ? NULL : state_stream(s->state, s->account, name);
+}
 static void on_stream_deleted(void *ctx, struct stream *s)
 {
     struct engine *e = ctx;
-    advisory_stream(s->engine, "DELETED", "delete");
+    if (replacement_of(s) == NULL) advisory_stream(s->engine, "DELETED", "delete");
     stream_close(s->engine);
     copy_changed(e, s);
     e->expiry_dirty = true; /* its origins may have kept messages for it */
@@ -322,7 +328,10 @@ static void on_consumer_deleted(void *ctx, struct consumer *c)
     if (c->engine == NULL) return;
     e->expiry_dirty = true; /* what only it wanted goes bit by bit, */
     engine_wake(e);         /* whatever else happens here */
-    advisory_consumer(c->engine, "DELETED", "delete");
+    const struct stream *replacement = replacement_of(c->stream);
+    const struct consumer *heir = replacement != NULL ? stream_consumer(replacement, c->name) : NULL;
+    if (heir == NULL) advisory_consumer(c->engine, "DELETED", "delete");
+    if (heir != NULL && heir->config.deliver_subject.bytes == 0) pull_hand_over(c->engine, heir->engine);
     engine_consumer_end(c->engine);
 }
 

@@ -193,7 +193,7 @@ static void health_rows(const struct metric_input *in, struct metric_list *out)
     GAUGE(out, "gannet_feature_level_known", level_build.speaks, "Highest feature level that this node's version knows.");
     GAUGE(out, "gannet_quarantines", f[VITAL_QUARANTINES], "Directories of quarantined data in this node's store.");
     GAUGE(out, "gannet_quarantined_bytes", f[VITAL_QUARANTINE_BYTES], "Size of the quarantined data.");
-    GAUGE(out, "gannet_backup_lag_seconds", seconds_since(in, in->m->parts->group == NULL ? 0 : archive_pin_time(in->m->parts->group)), "Time whose changes `gannet backup --follow` has not stored yet. Absent if it has not run since this node started.");
+    GAUGE(out, "gannet_backup_lag_seconds", seconds_since(in, in->m->parts->group == NULL ? 0 : archive_pin_time(in->m->parts->group)), "Time whose changes `gannet backup --follow` has not stored yet. Absent if it has never run.");
     GAUGE(out, "gannet_backup_age_seconds", seconds_since(in, (int64_t)(f[VITAL_BACKUP_S] * NS_PER_S)), "Time since the last backup of the whole cluster completed. Absent if none is known.");
     out->absent = g == NULL;
 }

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "cluster/recovery/reserve.h"
+#include "cmd/node/node_follow.h"
 #include "cmd/node/node_impl.h"
 #include "raft/membership.h"
 #include "raft/propose.h"
@@ -52,6 +53,7 @@ static uint32_t sm_level(void *ctx)
 static void applied(struct node *n, log_index index)
 {
     level_watch_applied(n);
+    node_follow_recall(n);
     if (index % DIGEST_WATCH_EVERY == 0 && n->digests != NULL)
         digest_watch_tell(n->digests, index, state_digest(n->state));
 }
@@ -371,6 +373,7 @@ static void open_watches(struct node *n)
 {
     if (n->group == NULL) return;
     level_watch_applied(n);
+    node_follow_recall(n);
     watch_digests(n);
     if (n->cluster == NULL) return;
     struct repair_options o = {.env = n->o.env, .cluster = n->cluster, .store = n->store};

@@ -316,6 +316,7 @@ static const char *serve(struct node_backup *b, const struct message *m)
     if (text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "FAILED"))) return log_failure(m->body);
     if (!text_equal(m->subject, TEXT(NODE_BACKUP_SUBJECT "DONE"))) return "-unknown request";
     broker_backup_completed(b->node->broker);
+    node_follow_note(b->node, 0, env_wall_ns(b->env));
     return "+";
 }
 

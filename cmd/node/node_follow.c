@@ -5,11 +5,14 @@
 #include "raft/catchup/archive_pin.h"
 #include "store/base/entry_header.h"
 #include "store/base/err.h"
+#include "store/state/common/backup_note.h"
 #include "store/state/stream/restore_rules.h"
 
 #define PIECE_BYTES MIB(1)
 #define FEW_ENTRIES 4
 #define NAMES_MAX 2048
+#define NOTE_NS (20 * NS_PER_S)
+#define NOTE_IDLE_NS (3600 * (int64_t)NS_PER_S)
 /* Entries that are stamped within this time may yet arrive. */
 #define COMMIT_NS (500 * NS_PER_MS)
 
@@ -133,13 +136,42 @@ judge(struct node_follow *f, struct node *n, const struct follow_request *q, boo
     return q->latest_ns != 0 ? judge_time(f, q, other) : FOLLOW_MORE;
 }
 
+void node_follow_recall(struct node *n)
+{
+    const struct backup_note *note = backup_note_of(n->state);
+    if (n->group != NULL) archive_pin_recall(n->group, note->archived, note->archived_ns);
+}
+
+void node_follow_note(struct node *n, log_index archived, int64_t time_ns)
+{
+    if (state_level(n->state) < LEVEL_BACKUP_NOTE) return;
+    entry_put_backup_note(propose_open(n->group, 32),
+                          &(struct command_backup_note){archived, time_ns});
+    propose_close(n->group, NULL);
+}
+
+/* The note's own entry is no reason for another note, so an idle cluster stays idle. */
+static void report(struct node_follow *f, struct node *n, const struct follow_request *q)
+{
+    const struct backup_note *note = backup_note_of(n->state);
+    struct mono now = env_mono(n->o.env);
+    archive_pin_report(n->group, q->durable, q->archived_ns);
+    bool moved = note->archived == 0 || q->durable > note->archived + 1 ||
+                 q->archived_ns - note->archived_ns > NOTE_IDLE_NS;
+    if (!moved || q->durable == 0 || group_leader(n->group) == 0) return;
+    if (f->noted.ns != 0 && now.ns - f->noted.ns < NOTE_NS) return;
+    f->noted = now;
+    node_follow_note(n, q->durable, q->archived_ns);
+}
+
 int node_follow_serve(struct node_follow *f, struct node *n, struct text body, struct writer *out)
 {
     struct follow_request q = {0};
     struct reader r = reader_of(body.at, body.bytes);
     struct writer names = {0};
     wire_get(&r, follow_request_fields, &q);
-    if (r.bad || q.archived_ns < 0) return E_MALFORMED;
+    q.durable = reader_left(&r) != 0 ? reader_u64(&r) : q.index;
+    if (r.bad || q.durable > q.index || q.archived_ns < 0) return E_MALFORMED;
     if (f->fetch.log == NULL) fetch_init(&f->fetch, archive_pin_log(n->group), fetched);
     struct store_at at = state_at(n->state);
     struct follow_reply reply = {.encrypted = cipher_current(n->o.env->keys) != 0,
@@ -151,7 +183,7 @@ int node_follow_serve(struct node_follow *f, struct node *n, struct text body, s
     reply.status = (uint8_t)judge(f, n, &q, led);
     if (reply.status == FOLLOW_BEGIN) archive_pin_report(n->group, at.index, q.archived_ns);
     if (reply.status == FOLLOW_MORE) {
-        archive_pin_report(n->group, q.index, q.archived_ns);
+        report(f, n, &q);
         put_names(n->state, q.named, &names);
     }
     reply.names = writer_all(&names);

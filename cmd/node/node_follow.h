@@ -1,7 +1,7 @@
 /* node_follow.h - serves the applied entries of the log to `gannet backup --follow`, as the request
  * LOG of node_backup.h.
  *
- *   request  struct follow_request
+ *   request  struct follow_request: follow_request_fields, then u64 durable
  *   result   struct follow_reply. Its `names` are u32 id, text16 account and text16 name for each
  *            stream. Its `entries` are a piece of a sequence of u64 term, u8 1 for a command, and
  *            text32 payload; the piece may end within a payload
@@ -23,6 +23,7 @@ struct follow_request {
     int64_t archived_ns; /* The archive has every change up to this time. */
     int64_t latest_ns;   /* If not 0, the node checks that no entry up to `index` is later. */
     uint32_t named;      /* The highest id of a stream whose name the tool has. */
+    log_index durable;   /* The last entry that a crash of the tool would keep. 0.4.0 omits it. */
 };
 
 enum follow_status {
@@ -51,10 +52,16 @@ struct node_follow {
     struct fetch fetch;
     log_index index;      /* The entry that was asked for last. */
     struct slice payload; /* Its payload, while it is sent in pieces. */
+    struct mono noted;    /* The time at which the node last proposed the archive's position. */
 };
 
 /* Appends the result. Errors: E_MALFORMED. */
 NODISCARD int
 node_follow_serve(struct node_follow *f, struct node *n, struct text body, struct writer *out);
+/* Gives the log the archive's position from the state. Call it at the start and after each entry.
+ */
+void node_follow_recall(struct node *n);
+/* Proposes a note of backup_note.h, if the feature level has it. */
+void node_follow_note(struct node *n, log_index archived, int64_t time_ns);
 /* Call it after the log has closed. */
 void node_follow_free(struct node_follow *f);

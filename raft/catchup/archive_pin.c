@@ -28,6 +28,17 @@ void archive_pin_report(struct group *g, log_index index, int64_t time_ns)
     }
 }
 
+void archive_pin_recall(struct group *g, log_index index, int64_t time_ns)
+{
+    struct archive_pin *pin = &g->snapshot.archive;
+    if (pin->heard.ns != 0 || time_ns == pin->time_ns) return;
+    pin->index = index;
+    pin->time_ns = time_ns;
+    /* An idle cluster notes the position only once an hour. */
+    if (pin->recalled.ns == 0 && env_wall_ns(g->env) - time_ns < 2 * (int64_t)KEEP_NS)
+        pin->recalled = env_mono(g->env);
+}
+
 void archive_pin_receive(struct group *g, struct peer *p, const struct rpc *m)
 {
     (void)p;
@@ -47,7 +58,8 @@ struct log *archive_pin_log(const struct group *g)
 log_index archive_pin_index(const struct group *g)
 {
     const struct archive_pin *pin = &g->snapshot.archive;
-    bool wanted = pin->heard.ns != 0 && env_mono(g->env).ns - pin->heard.ns < KEEP_NS;
+    struct mono since = pin->heard.ns != 0 ? pin->heard : pin->recalled;
+    bool wanted = since.ns != 0 && env_mono(g->env).ns - since.ns < KEEP_NS;
     return wanted && pin->index + 1 >= log_first(g->log) ? pin->index : 0;
 }
 

@@ -105,6 +105,8 @@ enum {
     LEVEL_WITHDRAWALS = 7,      /* A withdrawal passes a bucket's limits and keeps the whole value,
                                  * and a key that is written through an import has an owner. */
     LEVEL_LOSS_CHECKED = 7,     /* Apply ignores ACK_LOST without gannet.redeliver_on_loss. */
+    LEVEL_UNDO = 7,             /* Lost messages are put back, and streams are replaced together. */
+    LEVEL_BACKUP_NOTE = 7,      /* The state knows the backups and the archive (backup_note.h). */
 
     LEVEL_OLDEST_RELEASE = 3,
     LEVEL_NEWEST = 7

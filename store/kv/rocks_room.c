@@ -17,7 +17,7 @@
 #define TELL_EVERY 200
 #define PATH_BYTES 4096
 
-static atomic_bool ending;
+static atomic_bool ending, impatient;
 static struct env *_Atomic reserve_env; /* NULL: there is no reserve. */
 static char reserve_dir[PATH_BYTES];
 
@@ -33,6 +33,11 @@ static bool take_reserve(uint64_t bytes)
     return env != NULL && reserve_file_take(env, reserve_dir, bytes);
 }
 
+void rocks_room_never_wait(void)
+{
+    atomic_store(&impatient, true);
+}
+
 void rocks_room_end(void)
 {
     atomic_store(&ending, true);
@@ -42,6 +47,7 @@ void rocks_room_wait(uint64_t bytes, bool may_take_reserve, unsigned *waits)
 {
     const struct timespec pause = {.tv_nsec = AGAIN_NS};
     if (may_take_reserve && take_reserve(bytes)) return;
+    if (atomic_load(&impatient)) FATAL(EXIT_DISK, "The disk is full");
     if (atomic_load(&ending)) {
         LOG(INF, "Disk full during shutdown; skipping the final flush. The next start replays "
                  "the changes from the Raft log");

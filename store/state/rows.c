@@ -3,7 +3,8 @@
  * commands carry: one format to read. */
 /* clang-format off */
 /*
- *   g                            u32 next account, next stream, next consumer; i64 now; age_clock.c; u64 digest
+ *   g                            u32 next account, next stream, next consumer; i64 now; age_clock.c; u64 digest;
+ *                                level 7: backup_note.h
  *   v                            u32 feature level; none: 1
  *   m                            level 4: i64 max_memory_store, i64 max_file_store
  *   y                            level 6: policies.h
@@ -14,7 +15,7 @@
  *                                (level 5: CR, LF and its XXH3 in hex once it is erased),
  *                                text32 config, per source u32 origin, u64 seq, i64 active, u8 restoring
  *                                (level 5: with enum restore_flag in the bits above),
- *                                u64 sweep_from; level 4: u64 held_from, sources.h
+ *                                u64 sweep_from; level 4: u64 held_from, sources.h; level 7: text32 undo_mark.h, if any
  *   c u32 stream u32 consumer    i64 created; delivered and floor as u64 cseq, u64 sseq, i64 last;
  *                                u64 num pending, u64 resume, u64 list entries passed, u8 has list, pending,
  *                                text32 config, u16 changes of filters, while it is counted (level 2) u64 from,
@@ -96,6 +97,7 @@ static void save_globals(struct save *v)
     writer_i64(w, s->now_ns);
     age_clock_save(&s->age, w);
     writer_u64(w, s->digest);
+    backup_note_save(&s->backups, w);
     put(v, row_key_of('g'));
 }
 
@@ -220,6 +222,7 @@ static void save_stream(struct save *v, struct stream *s)
         writer_u64(w, apply->held_from);
         sources_save(s, w);
     }
+    if (apply->undone.bytes != 0) writer_text32(w, writer_all(&apply->undone));
     put(v, row_key_stream('s', s->id));
 }
 

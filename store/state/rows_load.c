@@ -9,6 +9,7 @@
 #include "store/state/common/row_access.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
+#include "store/state/common/undo_mark.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/rows.h"
@@ -56,6 +57,7 @@ static int load_globals(struct state *s, struct text key, struct reader *r)
     s->now_ns = reader_i64(r);
     age_clock_load(&s->age, r);
     s->digest = reader_u64(r);
+    backup_note_load(&s->backups, r);
     return 0;
 }
 
@@ -142,6 +144,7 @@ static int load_stream(struct state *s, struct text key, struct reader *r)
         stream->apply->held_from = reader_u64(r);
         sources_load(stream, r);
     }
+    if (reader_left(r) > 0 && !undo_mark_add_all(stream, reader_text32(r))) r->bad = true;
     state_link_stream(s, stream);
     return 0;
 }

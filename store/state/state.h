@@ -69,6 +69,14 @@ struct state_reply {
     const struct apply_result *result;
 };
 
+/* An operation that is about to remove messages of a stream. */
+struct state_removal {
+    enum { REMOVAL_PURGE, REMOVAL_DELETE, REMOVAL_REPLACE, REMOVAL_ROLLUP } kind;
+    const struct command_purge *purge;
+    const struct command_publish *rollup;
+    struct stream *replacement;
+};
+
 /* All members are called on the loop, inside state_apply. */
 struct state_watcher {
     /* A batch of this origin was applied (or refused as a repeat: then never). result per command,
@@ -88,6 +96,8 @@ struct state_watcher {
     void (*republish)(void *ctx, struct stream *s, const struct state_republish *r);
     void (*removed)(void *ctx,
                     struct stream *s); /* some messages went: by limit, ack, delete or purge */
+    /* The stream still has the messages. `gannet restore --undo` reads them here. */
+    void (*removing)(void *ctx, struct stream *s, const struct state_removal *r);
     void (*consumer_created)(void *ctx, struct consumer *c);
     void (*consumer_updated)(void *ctx, struct consumer *c);
     void (*consumer_deleted)(void *ctx, struct consumer *c);

@@ -61,6 +61,8 @@ static void rewrite(uint8_t type, struct reader r, struct writer *w)
     if (type == COMMAND_COPY) entry_put_copy(w, &c.copy);
     if (type == COMMAND_COPY_REMOTE) entry_put_copy_remote(w, &c.copy_remote);
     if (type == COMMAND_RESTORE) entry_put_restore(w, &c.restore);
+    if (type == COMMAND_UNDO) entry_put_undo(w, &c.restore);
+    if (type == COMMAND_BACKUP_NOTE) entry_put_backup_note(w, &c.backup_note);
     if (type == COMMAND_SURVEY) entry_put_survey(w, &c.survey);
     if (type == COMMAND_SESSION) entry_put_session(w, &c.session);
     if (type == COMMAND_SESSION_USES) entry_put_session_uses(w, &c.session_uses);

@@ -22,7 +22,7 @@ AUTH_ORDER = [*below("broker/auth", "methods callout issuers resolver")[1:], "br
 CMD_ORDER = below("cmd", "ocis tool/backup tool/import tool conf node common")
 # The folders of these lists share their structs through one header, so only calls are checked, not includes.
 CALL_ORDERS = [
-    below("store/state", "stream consumer paged common config command")
+    below("store/state", "undo stream consumer paged common config command")
     + below("store", "upkeep messages subjects blocks cache kv"),
     below("raft", "catchup peers libraft log"),
     below("broker/monitor", "status common"),

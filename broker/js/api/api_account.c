@@ -1,9 +1,12 @@
 /* api_account.c - $JS.API.INFO (5.2). */
+#include <inttypes.h>
+
 #include "broker/js/api/api_handlers.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/common/policy_vote.h"
 #include "store/state/common/policies.h"
+#include "store/state/common/undo_mark.h"
 #include "store/state/stream/backup.h"
 
 static void account_limits(const struct account_limits *l, struct json_out *j)
@@ -98,6 +101,7 @@ struct restorable_body {
     uint64_t last_seq;   /* The stream's last message in the backup, */
     int64_t consumer_ns; /* and the time at which its newest consumer was created. */
     bool policies;       /* The answer is to have the rules that are in effect. */
+    uint64_t undo;       /* The answer is to have this undo's mark, and the stream's consumers. */
 };
 static const struct json_in_field restorable_fields[] = {
     JSON_IN(restorable_body, account, TEXT),
@@ -105,6 +109,7 @@ static const struct json_in_field restorable_fields[] = {
     JSON_IN(restorable_body, last_seq, U64),
     JSON_IN(restorable_body, consumer_ns, I64),
     JSON_IN(restorable_body, policies, BOOL),
+    JSON_IN(restorable_body, undo, U64),
 };
 
 /* Writes how many of the backup's messages and durable consumers the stream has. */
@@ -129,10 +134,25 @@ static void put_kept(struct json_out *j, const struct stream *s, const struct re
     json_out_u64(j, "consumers", consumers);
 }
 
+static void put_undo(struct json_out *j, const struct stream *s, uint64_t id)
+{
+    struct undo_mark mark = undo_mark_get(s, id);
+    json_out_bool(j, "undo_whole", mark.done == UNDO_MARK_WHOLE);
+    json_out_u64(j, "undo_done", mark.done == UNDO_MARK_WHOLE ? 0 : mark.done);
+    json_out_u64(j, "undo_added", mark.added);
+    json_out_bool(j, "closed", s->config.sealed || s->config.mirror_count != 0);
+    json_out_array(j, "consumer_configs");
+    LIST_FOREACH (const struct consumer, c, &s->consumer_list, in_stream) {
+        json_out_text(j, NULL, (struct text){(const char *)c->config_json.at, c->config_json.bytes});
+    }
+    json_out_array_end(j);
+}
+
 int api_account_restorable(struct api_call *c)
 {
     struct restorable_body b = {.account = TEXT(""), .stream = TEXT("")};
     struct state *state = c->engine->o.state;
+    node_id node = 0;
     if (!API_DECODE(c, restorable_body, restorable_fields, &b)) return JS_INVALID_JSON;
     const struct stream *s = state_stream(state, b.account, b.stream);
     const struct account *account = accounts_get(c->engine->o.accounts, b.account);
@@ -140,6 +160,11 @@ int api_account_restorable(struct api_call *c)
     json_out_u64(j, "level", state_level(state));
     json_out_bool(j, "jetstream", account != NULL && account->jetstream);
     json_out_u64(j, "streams", state_stream_count(state, b.account));
+    json_out_array(j, "nodes"); /* A backup of this cluster has one of them as its cluster id. */
+    for (size_t at = 0; b.account.bytes == 0 && (node = state_origin_each(state, &at)) != 0;) {
+        json_out_string(j, NULL, arena_print(&c->json, "%016" PRIx64, node));
+    }
+    json_out_array_end(j);
     if (b.policies) {
         const struct policy_set *set = policies_in_effect(state);
         json_out_text(j, "policies", set->count != 0 ? set->json : TEXT(""));
@@ -148,6 +173,7 @@ int api_account_restorable(struct api_call *c)
     if (s != NULL && !stream_restoring(s)) {
         json_out_i64(j, "created", s->created_ns);
         put_kept(j, s, &b);
+        if (b.undo != 0) put_undo(j, s, b.undo);
     }
     return api_end(c);
 }

@@ -17,6 +17,11 @@ int api_stream_purge_resume(struct api_call *c, const struct session_result *kep
 api_handler api_stream_resume;
 api_handler api_stream_snapshot;
 api_handler api_stream_restore;
+/* Answers with the limits that the policies would give a stream of this config. */
+int api_stream_limits_for(struct api_call *c, struct text config);
+/* Answers with "prints" of an unfinished stream's messages from this sequence on: for each u64
+ * sequence and struct backup_print. "next" is where to continue, or 0 at the end. */
+int api_message_prints(struct api_call *c, stream_seq from);
 api_handler api_account_restorable;
 api_handler api_message_get;
 api_handler api_message_delete;

@@ -4,9 +4,14 @@
 #include "broker/js/api/api_prepare.h"
 #include "broker/js/api/message_find.h"
 #include "broker/js/common/engine_read.h"
+#include "broker/js/common/runtime.h"
 #include "broker/js/consumer/unreadable.h"
 #include "store/base/err.h"
 #include "store/state/config/fields.h"
+#include "store/state/stream/backup.h"
+
+#define PRINTS_MAX 4096
+#define PRINTED_BYTES_MAX MIB(2) /* Of the messages that one request reads. */
 
 static int message_answer(struct api_call *c, const struct store_msg *m, bool no_headers)
 {
@@ -46,6 +51,40 @@ int api_message_get(struct api_call *c)
         code = api_refuse(c, JS_STREAM_STORE_FAILED, "message can't be read");
     }
     store_cursor_close(&cursor);
+    return code;
+}
+
+int api_message_prints(struct api_call *c, stream_seq from)
+{
+    struct stream *s = api_find_stream(c->engine, c->account, c->tokens[0]);
+    if (s == NULL || !stream_restoring(s)) return JS_STREAM_NOT_FOUND;
+    struct store_cursor cursor = {.patient = true, .tries = c->read.block_tries};
+    struct writer prints = {0};
+    struct store_msg m;
+    uint64_t bytes = 0;
+    int rc = 0;
+    for (size_t count = 0; rc == 0 && count < PRINTS_MAX && bytes < PRINTED_BYTES_MAX; count++) {
+        rc = store_next(s->store, &from, NULL, 0, PRINTS_MAX, &cursor, &m);
+        if (rc != 0) continue;
+        struct backup_print print = backup_print_of(&m);
+        writer_u64(&prints, m.seq);
+        writer_u64(&prints, print.content);
+        writer_u64(&prints, print.subject);
+        bytes += store_msg_bytes(&m);
+    }
+    int code = 0;
+    if (rc == E_BUSY && prints.bytes == 0) {
+        unreadable_read(c->engine, &c->read, &cursor);
+    } else if (rc == 0 || rc == E_BUSY || rc == E_AGAIN || rc == E_NOTFOUND) {
+        struct json_out *j = api_begin(c);
+        json_out_base64(j, "prints", writer_all(&prints));
+        json_out_u64(j, "next", rc == E_NOTFOUND ? 0 : from);
+        (void)api_end(c);
+    } else {
+        code = api_refuse(c, JS_STREAM_STORE_FAILED, "message can't be read");
+    }
+    store_cursor_close(&cursor);
+    writer_free(&prints);
     return code;
 }
 

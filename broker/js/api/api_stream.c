@@ -15,6 +15,8 @@
 #include "store/base/subject_match.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/purge.h"
+#include "store/state/common/policies.h"
+#include "store/state/stream/restore_rules.h"
 
 #define STREAM_NAMES_PAGE 1024
 #define INFO_DELETED_MAX 2000000 /* About 20 MB of JSON, which one loop iteration writes. */
@@ -355,4 +357,21 @@ int api_stream_purge(struct api_call *c)
     const struct js_stream *js = c->stream->engine;
     if (!api_alone(c, c->stream->consumers.count + js->locals.count)) return 0;
     return api_prepare_shared(c, &needs) ? stream_purge_propose(c) : 0;
+}
+
+int api_stream_limits_for(struct api_call *c, struct text json)
+{
+    struct stream_config config;
+    struct config_error error;
+    if (restore_rules_decode_stream(json, &config, &error) != 0)
+        return api_refuse(c, error.code, error.detail);
+    (void)policies_lay_stream(c->engine->o.state, text_of(c->account->account->name), &config);
+    struct json_out *j = api_begin(c);
+    json_out_i64(j, "max_age", config.max_age_ns);
+    json_out_i64(j, "max_msgs", config.max_msgs);
+    json_out_i64(j, "max_bytes", config.max_bytes);
+    json_out_i64(j, "max_msgs_per_subject", config.max_msgs_per_subject);
+    json_out_i64(j, "marker_age", config.delete_marker_age_ns);
+    stream_config_free(&config);
+    return api_end(c);
 }

@@ -9,11 +9,14 @@
  * A few bytes of a chunk can unpack to gigabytes, so each piece is checked against the free disk
  * space and the memory budget. When the restores of a node hold too much, the largest one fails.
  *
- * Two extensions serve Gannet's tools:
+ * Three extensions serve Gannet's tools:
  * - ACCOUNT.RESTORE is the same request for the system account, which names the "account". It
  *   may add the account's "limits" at the source: if they are the same here, they do not apply. With
  *   "replaces", a time of creation, its end replaces that stream. "no_subjects" leaves out the
- *   default subject.
+ *   default subject. A "staged" stream stays unfinished after its end. With "undo", the request
+ *   creates no stream, and its records become COMMAND_UNDO for the stream that it "replaces".
+ * - With "limits_for" or "prints_from", the request only asks (api_handlers.h). An earlier version
+ *   refuses it.
  * - With "resume", the source stream's time of creation, silence or an early empty chunk leave the
  *   unfinished stream in place. A later request with that time continues after its "last_seq". */
 #include <stdio.h>
@@ -72,7 +75,7 @@ struct restore {
     enum { JOB_NONE, JOB_RUNNING, JOB_DONE } job_state;
     struct text records; /* What restore_input_next gave, */
     const char *why;     /* or why it refused. */
-    bool resumable, system, no_subjects;
+    bool resumable, system, no_subjects, staged, undo;
     bool finishing; /* The last command has been proposed. */
     bool working; /* restore_work is on the stack. */
     bool stopped;
@@ -143,7 +146,7 @@ static void restore_abort(struct restore *r)
 {
     if (r->stopped) return;
     restore_stop(r);
-    restore_unfinished_delete(r->engine, r->stream, r->from);
+    if (!r->undo) restore_unfinished_delete(r->engine, r->stream, r->from);
 }
 
 static void restore_await_chunk(struct restore *r)
@@ -196,7 +199,7 @@ void restore_tick(struct engine *e)
 {
     if (!restore_rules_as_stored(e->o.state)) return;
     LIST_FOREACH (const struct restore, r, &e->restores->all, node) {
-        if (r->stopped || e->leader == 0) continue;
+        if (r->stopped || r->undo || e->leader == 0) continue;
         if (engine_clustered(e)) restore_unfinished_report(e, r->stream);
     }
     restore_unfinished_sweep(e, runs_here);
@@ -270,7 +273,8 @@ restore_propose(struct restore *r, struct text reply, const struct command_resto
     r->finishing = f->finish;
     r->flights++;
     engine_hold(e);
-    entry_put_restore(propose_open(e->o.group, c->records.bytes + c->config.bytes + 64), c);
+    struct writer *w = propose_open(e->o.group, c->records.bytes + c->config.bytes + 64);
+    (r->undo ? entry_put_undo : entry_put_restore)(w, c);
     propose_close(e->o.group, &f->proposal);
 }
 
@@ -340,7 +344,7 @@ static void restore_finish(struct restore *r, struct text reply)
 {
     struct command_restore c = {.step = RESTORE_FINISH, .stream = r->stream};
     struct json_out j;
-    if (!r->input.ended && r->resumable) {
+    if (r->undo || (r->input.ended ? r->staged : r->resumable)) {
         restore_stop(r);
         engine_reply(r->engine, r->chunks.account, reply, TEXT(""));
         return;
@@ -506,24 +510,27 @@ static bool restore_receive(struct sub *sub, const struct message *m)
 /* ---- the request ---- */
 
 struct restore_body {
-    struct text config, state, account, limits;
+    struct text config, state, account, limits, limits_for;
+    uint64_t prints_from;
     int64_t resume, replaces;
-    bool no_subjects;
+    bool no_subjects, staged, undo;
 };
 static const struct json_in_field restore_fields[] = {
     JSON_IN(restore_body, config, RAW),   JSON_IN(restore_body, state, RAW),
     JSON_IN(restore_body, account, TEXT), JSON_IN(restore_body, limits, BASE64),
     JSON_IN(restore_body, resume, I64),   JSON_IN(restore_body, replaces, I64),
-    JSON_IN(restore_body, no_subjects, BOOL),
+    JSON_IN(restore_body, no_subjects, BOOL), JSON_IN(restore_body, staged, BOOL),
+    JSON_IN(restore_body, undo, BOOL),    JSON_IN(restore_body, limits_for, RAW),
+    JSON_IN(restore_body, prints_from, U64),
 };
 
-static void restore_announce(struct restore *r, const struct api_call *c, const struct stream *s)
+static void restore_announce(struct restore *r, const struct api_call *c)
 {
     r->advisory =
         (struct advisory_transfer){.kind = ADVISORY_RESTORE_CREATE,
                                    .account = c->account->account,
                                    .client = arena_text(&r->arena, writer_all(&c->client)),
-                                   .stream = arena_text(&r->arena, s->config.name),
+                                   .stream = arena_text(&r->arena, c->tokens[0]),
                                    .start_ns = env_wall_ns(c->engine->o.env)};
     advisory_transfer(c->engine, &r->advisory);
     r->advisory.kind = ADVISORY_RESTORE_COMPLETE;
@@ -542,6 +549,7 @@ static int decode_config(const struct engine *e,
 static void stop_replaced(struct engine *e, uint32_t resumed)
 {
     LIST_FOREACH_SAFE (struct restore, r, &e->restores->all, node) {
+        if (r->undo) continue;
         if (r->stream != resumed && state_stream_by_id(e->o.state, r->stream) != NULL) continue;
         restore_stop(r);
         restore_release(r);
@@ -563,7 +571,9 @@ static int restore_open(struct api_call *c, const struct stream *stream)
     r->engine = e;
     r->account = c->account;
     r->account->restores++;
-    r->stream = stream->id;
+    r->stream = stream != NULL ? stream->id : 0;
+    r->staged = b.staged;
+    r->undo = b.undo;
     r->rights = permissions_copy_publish(c->rights);
     r->resumable = b.resume != 0;
     r->silent.cb = restore_silent;
@@ -573,7 +583,7 @@ static int restore_open(struct api_call *c, const struct stream *stream)
     restore_input_init(&r->input, r->memory_bytes_max);
     r->input.archive.level = state_level(e->o.state);
     list_init(&r->queue);
-    restore_announce(r, c, stream);
+    restore_announce(r, c);
     api_nuid(e, id);
     (void)snprintf(r->subject, sizeof r->subject, "$JS.SNAPSHOT.RESTORE.%.*s.%.*s",
                    (int)c->tokens[0].bytes, c->tokens[0].at, RESTORE_ID_CHARS, id);
@@ -607,7 +617,9 @@ static int restore_refusal(const struct api_call *c, const struct restore_body *
     bool system = (c->endpoint->flags & API_SYSTEM) != 0;
     if (!text_equal(name, c->tokens[0])) return JS_STREAM_MISMATCH;
     if (system != (b->account.bytes != 0)) return JS_BAD_REQUEST;
-    if (!system && (b->replaces != 0 || b->no_subjects)) return JS_BAD_REQUEST;
+    bool new = b->staged || b->undo;
+    if (!system && (b->replaces != 0 || b->no_subjects || new)) return JS_BAD_REQUEST;
+    if (new && (b->resume != 0 || state_level(c->engine->o.state) < LEVEL_UNDO)) return JS_BAD_REQUEST;
     const struct account *target = system ? accounts_get(c->engine->o.accounts, b->account) : NULL;
     if (system && (target == NULL || !target->jetstream)) return JS_NOT_ENABLED_FOR_ACCOUNT;
     if (c->engine->disk_full) return JS_STORAGE_RESOURCES_EXCEEDED;
@@ -616,7 +628,7 @@ static int restore_refusal(const struct api_call *c, const struct restore_body *
 
 static uint8_t restore_flags(const struct api_call *c, const struct restore_body *b)
 {
-    uint8_t flags = b->resume != 0 ? RESTORE_RESUMABLE : 0;
+    uint8_t flags = (b->resume != 0 ? RESTORE_RESUMABLE : 0) | (b->staged ? RESTORE_STAGED : 0);
     if (b->account.bytes == 0) return flags;
     struct account_limits limits = state_account_limits(c->engine->o.state, b->account);
     struct writer here = {0};
@@ -632,6 +644,8 @@ int api_stream_restore(struct api_call *c)
     struct stream_config config;
     struct config_error error;
     if (!API_DECODE(c, restore_body, restore_fields, &b)) return JS_INVALID_JSON;
+    if (b.limits_for.bytes != 0) return api_stream_limits_for(c, b.limits_for);
+    if (b.prints_from != 0) return api_message_prints(c, b.prints_from);
     if (decode_config(c->engine, b.config, &config, &error) != 0)
         return api_refuse(c, error.code, error.detail);
     struct command_restore command = {
@@ -652,12 +666,14 @@ int api_stream_restore(struct api_call *c)
                    backup_restore_resumable(s, &config);
     stream_config_free(&config);
     if (code != 0) return code;
+    if (b.undo && b.replaces == 0) return restore_open(c, NULL);
+    if (b.undo) return s != NULL && s->created_ns == b.replaces ? restore_open(c, s) : JS_STREAM_NOT_FOUND;
     if (resumes) {
         stop_replaced(c->engine, s->id);
         return restore_open(c, s);
     }
     if (restore_rules_as_stored(c->engine->o.state)) {
-        command.level = LEVEL_RESTORE_AS_STORED;
+        command.level = b.staged ? LEVEL_UNDO : LEVEL_RESTORE_AS_STORED;
         command.flags = restore_flags(c, &b);
     } else if ((b.account.bytes != 0 || b.resume != 0) && command.level < LEVEL_BACKUP) {
         command.level = LEVEL_BACKUP;

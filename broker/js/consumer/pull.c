@@ -23,6 +23,7 @@
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_body.h"
+#include "broker/js/consumer/pull_request.h"
 #include "broker/js/consumer/recall_guess.h"
 #include "broker/js/stream/engine_nobody.h"
 #include "broker/js/stream/publish_headers.h"
@@ -34,12 +35,6 @@
 #define PULL_ABSENT_NS (10 * NS_PER_S) /* a client that reconnects comes back to its requests */
 #define PULL_ACCOUNT_BYTES MIB(64) /* The requests of one account, whatever max_waiting is. */
 
-enum pull_state {
-    PULL_STATE_WAITING,   /* The leader knows the request, or is about to be told. */
-    PULL_STATE_EXPIRING,  /* The leader was asked to end it after the messages already picked. */
-    PULL_STATE_ABSENT,    /* Its inbox has no subscriber; the client may come back. */
-    PULL_STATE_LINGERING, /* The client got its 408; late messages are still passed on. */
-};
 #define TO(state) (1U << PULL_STATE_##state)
 
 /* The legal transitions. A request can be freed in any state. */
@@ -48,29 +43,6 @@ static const unsigned pull_transitions[] = {
     [PULL_STATE_EXPIRING] = TO(LINGERING),
     [PULL_STATE_ABSENT] = TO(WAITING) | TO(LINGERING),
     [PULL_STATE_LINGERING] = 0,
-};
-
-struct pull_request {
-    struct list_node in_consumer;
-    struct js_consumer *consumer;
-    struct account *account;
-    struct pull_registration asked; /* Kept up to date, as the leader is to hear it. */
-    struct front_request *request; /* NULL once the client knows that the pull is over. */
-    struct front_tie tie;
-    struct router_watch watch;
-    struct wheel_entry expiry, heartbeat, absence;
-    uint64_t tick_sent, heartbeat_ns;
-    uint64_t behind; /* so many NAKs */
-    struct mono sent_at;
-    bool bytes_limited;
-    bool paused;   /* It waits for room, or deliveries that did are still held. */
-    unsigned held; /* Its deliveries that are committed and not sent yet. */
-    struct receivers_wait room;
-    enum pull_state state;
-    enum pull_end held_end; /* A status that overtook the last messages; PULL_GONE if none. */
-    uint64_t held_sent;
-    char pin[JS_PIN_BYTES + 1]; /* given by the client */
-    struct text inbox; /* Stored after the struct. */
 };
 
 /* ---- statuses ---- */
@@ -642,6 +614,22 @@ void pull_end_all(struct js_consumer *jc)
         if (!pull_over(p) && jc->engine->started)
             engine_status(jc->engine, p->account, p->inbox, "409 Consumer Deleted");
         pull_free(p);
+    }
+}
+
+void pull_hand_over(struct js_consumer *from, struct js_consumer *to)
+{
+    list_splice(&from->client.pulls, &from->client.pulls_over);
+    LIST_DRAIN (struct pull_request, p, &from->client.pulls, in_consumer) {
+        pull_untell(p);
+        --*pull_counted(p);
+        engine_consumer_release(from);
+        p->consumer = engine_consumer_ref(to);
+        p->asked.consumer = to->consumer->id;
+        p->held_end = PULL_GONE;
+        list_push_back(pull_inactive(p) ? &to->client.pulls_over : &to->client.pulls, &p->in_consumer);
+        ++*pull_counted(p);
+        pull_tell(p);
     }
 }
 

@@ -19,6 +19,8 @@ void pull_request(struct js_consumer *jc,
 /* Returns whether a pull of that front waits for the consumer. */
 bool pull_of_epoch(const struct js_consumer *jc, const struct front_epoch *epoch);
 void pull_end_all(struct js_consumer *jc);
+/* Moves the requests to the consumer that replaces theirs. */
+void pull_hand_over(struct js_consumer *from, struct js_consumer *to);
 void pull_stopping(struct js_consumer *jc); /* engine_stopping */
 void pull_naked(struct js_consumer *jc);    /* a NAK was applied */
 void pull_leader_changed(struct js_consumer *jc);

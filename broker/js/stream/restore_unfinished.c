@@ -34,9 +34,8 @@ void restore_unfinished_report(struct engine *e, uint32_t stream)
     propose_step(e, RESTORE_RECORDS, stream);
 }
 
-static bool orphaned(struct engine *e, const struct stream *s, int64_t now_ns)
+static bool orphaned(struct engine *e, int64_t since_ns, int64_t now_ns)
 {
-    int64_t since_ns = backup_restore_idle_since(s);
     if (since_ns == INT64_MAX) return false;
     if (!engine_clustered(e) && since_ns < e->led_since_ns) return true;
     /* No node could report while there was no leader. */
@@ -44,18 +43,34 @@ static bool orphaned(struct engine *e, const struct stream *s, int64_t now_ns)
            now_ns - state_moved_on(e->o.state, since_ns) > (int64_t)ORPHAN_NS;
 }
 
+/* Staged streams wait for each other, so all of them stay while one is being filled. */
+static int64_t staged_idle_since(struct engine *e,
+                                 bool (*runs_here)(struct engine *e, uint32_t stream))
+{
+    int64_t latest_ns = 0;
+    LIST_FOREACH (struct js_stream, stream, &e->streams, node) {
+        const struct stream *s = stream->stream;
+        if (!backup_restore_staged(s)) continue;
+        int64_t since_ns = runs_here(e, s->id) ? INT64_MAX : backup_restore_idle_since(s);
+        if (since_ns > latest_ns) latest_ns = since_ns;
+    }
+    return latest_ns;
+}
+
 void restore_unfinished_sweep(struct engine *e,
                               bool (*runs_here)(struct engine *e, uint32_t stream))
 {
     if (!e->leads) return;
+    int64_t staged_ns = staged_idle_since(e, runs_here);
     LIST_FOREACH (struct js_stream, stream, &e->streams, node) {
         const struct stream *s = stream->stream;
         if (!stream_restoring(s) || runs_here(e, s->id)) continue;
+        int64_t since_ns = backup_restore_staged(s) ? staged_ns : backup_restore_idle_since(s);
         /* A report may be waiting for a slow disk, so only the time of the applied entries counts.
          * A step for no stream advances that time in an idle cluster. */
-        if (orphaned(e, s, state_now(e->o.state).ns)) {
+        if (orphaned(e, since_ns, state_now(e->o.state).ns)) {
             propose_step(e, RESTORE_ABORT, s->id);
-        } else if (orphaned(e, s, engine_now(e))) {
+        } else if (orphaned(e, since_ns, engine_now(e))) {
             propose_step(e, RESTORE_RECORDS, 0);
         }
     }

@@ -2,6 +2,8 @@
 #include "broker/monitor/status/checks.h"
 
 #include "raft/catchup/archive_pin.h"
+#include "store/base/duration.h"
+#include "store/state/common/backup_note.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,6 +19,7 @@
 #define DAY_S ((int64_t)24 * 60 * 60)
 #define CLOCK_APART_NS (2 * SECOND_NS)
 #define BACKUP_AGE_S (7 * DAY_S)
+#define BACKUP_LATE_S_MIN 20
 #define UNLIMITED_MESSAGES 10000
 #define UNLIMITED_BYTES MIB(100)
 
@@ -122,6 +125,22 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
         findings_add(f, CONDITION_QUARANTINED_DATA, "%s keeps %s in quarantine.", name,
                      size_text(figures[VITAL_QUARANTINE_BYTES]).at);
     }
+}
+
+/* A tool that cannot log in cannot report its error, so only its silence tells. */
+bool checks_backup_late(struct findings *f, const struct state *state, int64_t now_ns)
+{
+    const struct backup_note *note = state != NULL ? backup_note_of(state) : NULL;
+    char age[DURATION_BYTES];
+    char period[DURATION_BYTES];
+    if (note == NULL || note->period_ns == 0) return false;
+    int64_t age_s = (now_ns - note->backup_ns) / SECOND_NS;
+    int64_t period_s = (note->period_ns + SECOND_NS / 2) / SECOND_NS;
+    if (age_s <= period_s + period_s / 2 || age_s <= BACKUP_LATE_S_MIN) return false;
+    findings_add(f, CONDITION_NO_RECENT_BACKUP, "The last backup is %s old; they came every %s.",
+                 duration_format(age_s * SECOND_NS, age),
+                 duration_format(period_s * SECOND_NS, period));
+    return true;
 }
 
 void checks_backup(struct findings *f,

@@ -102,7 +102,7 @@ void survey_finish(struct survey *s, struct monitor *m, const struct roster *r)
         findings_add(&s->findings, CONDITION_LEAF_PORT_EXPOSED, "The leaf port of %s %s.",
                      r->self->name, lack);
     }
-    if (backup_possible(m->o)) {
+    if (backup_possible(m->o) && !checks_backup_late(&s->findings, s->state, s->moment.now_ns)) {
         checks_backup(&s->findings, r->self->figures, s->oldest_stream_ns, s->moment.now_ns);
     }
 }

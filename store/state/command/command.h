@@ -26,6 +26,8 @@
     X(PURGE_ON,        LEVEL_FIRST,          purge,           purge_needs,                   apply_stream_purge_on) \
     X(MSG_DELETE,      LEVEL_FIRST,          msg_delete,      apply_stream_msg_delete_needs, apply_stream_msg_delete) \
     X(RESTORE,         LEVEL_FIRST,          restore,         apply_restore_needs,           apply_restore) \
+    X(UNDO,            LEVEL_UNDO,           restore,         needs_nothing,                 apply_undo) \
+    X(BACKUP_NOTE,     LEVEL_BACKUP_NOTE,    backup_note,     needs_nothing,                 backup_note_apply) \
     X(CONSUMER_CREATE, LEVEL_FIRST,          consumer,        apply_consumer_create_needs,   apply_consumer_create) \
     X(CONSUMER_DELETE, LEVEL_FIRST,          consumer_delete, apply_consumer_delete_needs,   apply_consumer_delete) \
     X(CONSUMER_PAUSE,  LEVEL_FIRST,          pause,           needs_nothing,                 apply_consumer_pause) \
@@ -66,6 +68,7 @@ struct command {
         struct command_purge purge;
         struct command_msg_delete msg_delete;
         struct command_restore restore;
+        struct command_backup_note backup_note;
         struct command_consumer consumer;
         struct command_consumer_delete consumer_delete;
         struct command_pause pause;

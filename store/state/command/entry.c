@@ -63,6 +63,8 @@ static const struct format {
     [COMMAND_RESTORE]         = {WIRE_LIST(F(U8, restore.step), F(VARINT, restore.stream), F(TEXT16, restore.account),
                                            F(TEXT32, restore.config), F(TEXT32, restore.records)),
                                  WIRE_LIST(F(U8, restore.flags))},
+    [COMMAND_UNDO]            = {WIRE_LIST(F(VARINT, restore.stream), F(TEXT32, restore.records))},
+    [COMMAND_BACKUP_NOTE]     = {WIRE_LIST(F(VARINT, backup_note.archived), F(U64, backup_note.time_ns))},
     [COMMAND_CONSUMER_CREATE] = {WIRE_LIST(F(VARINT, consumer.stream), F(U8, consumer.action), F(BOOL, consumer.deliver_interest),
                                            F(VARINT, consumer.seen), F(TEXT32, consumer.config))},
     [COMMAND_CONSUMER_DELETE] = {WIRE_LIST(F(VARINT, consumer_delete.stream), F(VARINT, consumer_delete.consumer))},

@@ -56,6 +56,8 @@ enum command_type {
     COMMAND_SESSION_USES, /* A front's clients begin or cease to use a consumer. */
     COMMAND_ANSWER_PARK,  /* A stopping front leaves an answer. */
     COMMAND_ANSWER_TAKE,  /* A node has found the client of such an answer. */
+    COMMAND_UNDO,        /* Records that change complete streams (undo/apply_undo.c). */
+    COMMAND_BACKUP_NOTE, /* A backup is complete, or the archive has reached an entry. */
     COMMAND_TYPES
 };
 
@@ -224,7 +226,9 @@ enum restore_step { RESTORE_BEGIN, RESTORE_RECORDS, RESTORE_FINISH, RESTORE_ABOR
 enum restore_flag {
     RESTORE_RESUMABLE = 1,   /* The unfinished stream stays when its client or node is gone. */
     RESTORE_SAME_LIMITS = 2, /* The source held the stream under the same limits of its account. */
-    RESTORE_FLAGS = 3,
+    RESTORE_STAGED = 4,      /* LEVEL_UNDO: the filled stream waits for BACKUP_SWAP. */
+    RESTORE_FLAGS = 7,
+    RESTORE_FILLED = 8, /* In no command: a staged stream has got its end record. */
 };
 struct command_restore {
     uint8_t step;
@@ -234,6 +238,11 @@ struct command_restore {
     struct text records; /* whole ones (backup.h) */
     uint8_t level;       /* as of command_stream */
     uint8_t flags;       /* enum restore_flag, to begin */
+};
+
+struct command_backup_note {
+    log_index archived; /* The archive's last durable entry; 0 for a complete backup. */
+    int64_t time_ns;    /* The wall time up to which the archive or the backup has every change. */
 };
 
 /* -1: unlimited. */
@@ -320,6 +329,8 @@ ENTRY_PUT(entry_put_reply, command_reply, COMMAND_REPLY)
 ENTRY_PUT(entry_put_account_limits, command_account_limits, COMMAND_ACCOUNT_LIMITS)
 ENTRY_PUT(entry_put_account_jwt, command_account_jwt, COMMAND_ACCOUNT_JWT)
 ENTRY_PUT(entry_put_suspend, command_suspend, COMMAND_SUSPEND)
+ENTRY_PUT(entry_put_undo, command_restore, COMMAND_UNDO)
+ENTRY_PUT(entry_put_backup_note, command_backup_note, COMMAND_BACKUP_NOTE)
 ENTRY_PUT(entry_put_server_limits, server_limits, COMMAND_SERVER_LIMITS)
 
 /* Writes the limits alone, so that a restore can compare them. */

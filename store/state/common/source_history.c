@@ -38,6 +38,22 @@ void source_history_add(struct source_history *h, const struct source_span *span
     if (h->spans.bytes > SPANS_BYTES_MAX) h->spans.bytes = before;
 }
 
+void source_history_add_one(struct source_history *h, stream_seq seq)
+{
+    struct source_span one = {seq, seq, 0, TEXT(">")};
+    struct source_span span;
+    size_t start = 0;
+    for (struct reader r = spans_of(h); next_span(&r, &span);) {
+        if (reader_left(&r) == 0 && span.upto + 1 == seq && span.until_ns == 0 &&
+            text_equal(span.filter, one.filter)) {
+            one.from = span.from;
+            h->spans.bytes = start;
+        }
+        start = h->spans.bytes - reader_left(&r);
+    }
+    source_history_add(h, &one);
+}
+
 void source_history_inherit(struct source_history *h, const struct source_history *other)
 {
     struct source_span span;

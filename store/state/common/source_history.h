@@ -30,6 +30,8 @@ struct source_history {
 bool source_history_within(const struct store_msg *m, stream_seq seq, int64_t until_ns);
 /* Ignores the span if the history is full; the stream may then get its messages twice. */
 void source_history_add(struct source_history *h, const struct source_span *span);
+/* Adds one message, which is later than all others. Neighbours share a span. */
+void source_history_add_one(struct source_history *h, stream_seq seq);
 /* Adds the other's spans. */
 void source_history_inherit(struct source_history *h, const struct source_history *other);
 /* Returns true if a span holds the message. */

@@ -7,6 +7,7 @@
 #include "store/messages/store_prepare.h"
 #include "store/state/command/command.h"
 #include "store/state/common/age_clock.h"
+#include "store/state/common/backup_note.h"
 #include "store/state/common/expiry.h"
 #include "store/state/common/policies.h"
 #include "store/state/common/suspension.h"
@@ -85,6 +86,7 @@ struct stream_apply {
     int64_t due_ns;            /* earliest expiry on the age clock, perhaps too early */
     size_t due_at;             /* place in the queue + 1; 0: not in it */
     struct writer last_msg_id; /* of the last message; empty if it had none */
+    struct writer undone;      /* The marks of undo_mark.h. */
     struct transform *transform, *republish;
     struct source_apply *sources;
     size_t source_count;
@@ -149,6 +151,7 @@ struct state {
     bool deferred;    /* The current command left removals to the background. */
     struct server_limits limits;
     struct policies policies;
+    struct backup_note backups;
     uint64_t jwt_bytes;       /* Of all accounts. */
     uint64_t stored_bytes[2]; /* Of file and of memory streams; kept only while a limit is set. */
     struct map accounts;      /* by name */

@@ -439,6 +439,8 @@ stream_seq apply_publish_take(struct stream *s, const struct command_publish *c,
     struct store_msg m = {
         .subject = c->subject, .header = c->header, .body = c->body, .time_ns = c->time_ns};
     if (c->flags & PUBLISH_UNSCHEDULE) apply_schedule_protect(s, c->subject);
+    if (c->flags & PUBLISH_ROLLUP_SUBJECT)
+        WATCH(s->state, removing, s, &(struct state_removal){.kind = REMOVAL_ROLLUP, .rollup = c});
     bool all = replaces_all(s, c);
     /* All older ones go. Before it comes they needn't be looked at, however many they are. */
     if (all && (s->apply->checks & (CHECK_INTEREST | CHECK_REPUBLISH)) == 0)

@@ -7,10 +7,15 @@
  *
  * A restore may name a stream that it replaces. It then fills a stream under another name, and its
  * end deletes the old stream and takes that one's name. So a failure leaves the old one as it was.
+ * Staged streams stay unfinished until one command completes them all, so that no copy sees a
+ * mixture of old and new streams.
  *
  * An interest stream may hold messages only for a mirror or source that is restored after it. So
  * the end of a restore does not sweep such a stream. */
+#include "store/state/stream/apply_restore.h"
+
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "store/base/bug.h"
 #include "store/base/codec/header.h"
@@ -20,6 +25,7 @@
 #include "store/state/common/policies.h"
 #include "store/state/common/state_lookup.h"
 #include "store/state/common/state_time.h"
+#include "store/state/common/undo_mark.h"
 #include "store/state/consumer/consumer_row.h"
 #include "store/state/consumer/held.h"
 #include "store/state/paged/pending.h"
@@ -102,6 +108,8 @@ static void restore_begin(struct apply *a, const struct command_restore *c)
         apply_stream_drop(a->state, old);
         old = NULL;
     }
+    /* Another replaced stream may have its subjects until the swap, which checks them. */
+    if ((c->flags & RESTORE_STAGED) != 0) config.subject_count = 0;
     if (old != NULL) {
         apply_refuse(a, JS_STREAM_NAME_EXIST_RESTORE_FAILED);
     } else if (restore_rules_admit_stream(a, c->account, &config, c->flags) == 0) {
@@ -183,7 +191,8 @@ static int restore_consumer(struct apply *a, struct stream *s, struct reader r)
         given_up_load(&c->given_up, &r, c->delivered.sseq) != 0)
         r.bad = true;
     if (reader_left(&r) != 0 && state_level(a->state) >= LEVEL_KEY_ORDER) {
-        if (c->config.ack_policy != ACK_POLICY_EXPLICIT) r.bad = true;
+        bool all = c->config.ack_policy == ACK_POLICY_ALL && state_level(a->state) >= LEVEL_UNDO;
+        if (c->config.ack_policy != ACK_POLICY_EXPLICIT && !all) r.bad = true;
         if (held_load(&c->held, &r, c->delivered.sseq) != 0) r.bad = true;
         held_outdate(c);
     }
@@ -244,6 +253,7 @@ static int restore_end(struct apply *a, struct stream *s, struct reader r)
         return apply_fail(a, JS_STREAM_RESTORE, "%" PRIu64 " of %" PRIu64 " messages are there",
                           counts.msgs, messages);
     store_skip_to(s->store, last);
+    if (backup_restore_staged(s)) s->apply->restore_flags |= RESTORE_FILLED;
     return 0;
 }
 
@@ -303,12 +313,18 @@ static int restore_gone(struct apply *a, struct stream *s, struct reader r)
     return 0;
 }
 
+static int restore_undone(struct apply *a, struct stream *s, struct reader r)
+{
+    if (undo_mark_add_all(s, reader_text(&r, reader_left(&r)))) return 0;
+    return apply_fail(a, JS_STREAM_RESTORE, "the marks of undos are malformed");
+}
+
 static int (*const restore_record[])(struct apply *a, struct stream *s, struct reader r) = {
     [BACKUP_CONSUMER] = restore_consumer, [BACKUP_MESSAGE] = restore_message,
     [BACKUP_END] = restore_end,           [BACKUP_STREAM] = restore_stream,
     [BACKUP_IDS] = restore_ids,           [BACKUP_GONE] = restore_gone,
     [BACKUP_PENDING] = restore_pending,   [BACKUP_HISTORIES] = restore_histories,
-    [BACKUP_LAPSED] = restore_lapsed,
+    [BACKUP_LAPSED] = restore_lapsed,     [BACKUP_UNDONE] = restore_undone,
 };
 
 static void restore_records(struct apply *a, struct stream *s, struct text records)
@@ -317,6 +333,7 @@ static void restore_records(struct apply *a, struct stream *s, struct text recor
         size_t bytes;
         uint8_t kind;
         if (backup_record(records, &bytes, &kind) != 0 || bytes == 0 ||
+            kind > (state_level(a->state) < LEVEL_UNDO ? BACKUP_LAPSED : BACKUP_UNDONE) ||
             (kind > BACKUP_END && state_level(a->state) < LEVEL_BACKUP) ||
             (kind > BACKUP_PENDING && state_level(a->state) < LEVEL_SOURCE_HISTORY) ||
             (kind > BACKUP_GONE && !restore_rules_as_stored(a->state))) {
@@ -390,16 +407,22 @@ static void take_place(struct state *state, struct stream *s, const struct strea
      * mirror has its origin's sequences, and copies those messages again. */
     if (old != NULL && config->mirror_count == 0 && stream_counts(old).last > stream_counts(s).last)
         store_skip_to(s->store, stream_counts(old).last);
-    if (old != NULL) apply_stream_drop(state, old);
-    /* The watcher knows streams and consumers by their names, so it gets them as new ones. */
+    /* The watcher knows streams and consumers by their names, so it gets them as new ones. The old
+     * stream is deleted last, so that its waiting clients can move to their new consumers. */
     WATCH(state, stream_deleted, s);
     state_unlink_stream(state, s);
+    if (old != NULL) {
+        state_unlink_stream(state, old);
+        old->config.name = arena_text(&old->config.decoded.arena, s->config.name);
+        state_link_stream(state, old);
+    }
     s->config.name = arena_text(&s->config.decoded.arena, config->name);
     state_link_stream(state, s);
     WATCH(state, stream_created, s);
     for (struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
         WATCH(state, consumer_created, c);
     }
+    if (old != NULL) apply_stream_drop(state, old);
 }
 
 /* A mirror that has outlived its origin could not take new messages under sequences that it has. */
@@ -416,7 +439,32 @@ static void skip_mirrored(struct stream *s)
     }
 }
 
+static int admit(struct apply *a, const struct stream *s, const struct stream_config *config)
+{
+    int rc = restore_rules_admit_stream(a, s->account, config, s->apply->restore_flags);
+    return rc == 0 ? restore_rules_admit_consumers(a, s, config) : rc;
+}
+
 /* Consumers came after their messages or before: what they still want is counted now. */
+static void complete(struct apply *a, struct stream *s, struct stream_config *config)
+{
+    if (state_level(a->state) >= LEVEL_SOURCE_HISTORY && config->mirror_count == 0)
+        skip_mirrored(s);
+    s->apply->restoring = false;
+    s->apply->restore_flags = 0;
+    /* apply_stream_change sweeps only a stream whose retention changes. */
+    if (never_swept(a->state, config)) s->config.retention = config->retention;
+    settle_consumers(s);
+    int held_retention = s->config.retention;
+    s->config.retention = config->retention; /* The readers resume by the real one. */
+    sources_attach_readers(s);
+    s->config.retention = held_retention;
+    apply_stream_change(s, config);
+    a->result.stream = s;
+    a->result.created = true;
+    WATCH(a->state, stream_updated, s);
+}
+
 static void restore_finish(struct apply *a, struct stream *s, struct text json)
 {
     struct stream_config config;
@@ -425,26 +473,97 @@ static void restore_finish(struct apply *a, struct stream *s, struct text json)
     if (replaces && (state_level(a->state) < LEVEL_RESTORE_BESIDE ||
                      !text_equal(replacement_name(&config), s->config.name))) {
         apply_refuse(a, JS_STREAM_MISMATCH);
-    } else if (restore_rules_admit_stream(a, s->account, &config, s->apply->restore_flags) == 0 &&
-               restore_rules_admit_consumers(a, s, &config) == 0) {
+    } else if (admit(a, s, &config) == 0) {
         if (replaces) take_place(a->state, s, &config);
-        if (state_level(a->state) >= LEVEL_SOURCE_HISTORY && config.mirror_count == 0)
-            skip_mirrored(s);
-        s->apply->restoring = false;
-        s->apply->restore_flags = 0;
-        /* apply_stream_change sweeps only a stream whose retention changes. */
-        if (never_swept(a->state, &config)) s->config.retention = config.retention;
-        settle_consumers(s);
-        int held_retention = s->config.retention;
-        s->config.retention = config.retention; /* The readers resume by the real one. */
-        sources_attach_readers(s);
-        s->config.retention = held_retention;
-        apply_stream_change(s, &config);
-        a->result.stream = s;
-        a->result.created = true;
-        WATCH(a->state, stream_updated, s);
+        complete(a, s, &config);
     }
     stream_config_free(&config);
+}
+
+/* ---- several streams in one step ---- */
+
+struct staged {
+    struct stream *stream, *old; /* `old` is NULL if the stream replaces none. */
+    struct stream_config config;
+    size_t old_subject_count;
+};
+
+static bool is_filled(const struct stream *s)
+{
+    return s != NULL && backup_restore_staged(s) && (s->apply->restore_flags & RESTORE_FILLED) != 0;
+}
+
+/* Reads the next stream of a swap into all[count]. After true the caller frees its config. */
+static bool read_staged(struct apply *a, struct reader *r, struct staged *all, size_t count)
+{
+    struct staged *x = &all[count];
+    struct text account = reader_text16(r);
+    if (!decode(a, reader_text32(r), &x->config)) return false;
+    x->old = state_stream(a->state, account, x->config.name);
+    x->stream = state_stream(a->state, account, replacement_name(&x->config));
+    if (x->old != NULL && x->old->apply->restoring) {
+        x->stream = x->old;
+        x->old = NULL;
+    }
+    bool ready = is_filled(x->stream);
+    for (size_t i = 0; ready && i < count; i++) {
+        ready = all[i].stream != x->stream;
+    }
+    if (ready) return true;
+    (void)apply_fail(a, JS_STREAM_RESTORE, "the replacement of %.*s is missing or incomplete",
+                     (int)x->config.name.bytes, x->config.name.at);
+    stream_config_free(&x->config);
+    return false;
+}
+
+/* A stream may take a subject from another one that is replaced with it. */
+static bool admit_all(struct apply *a, struct staged *all, size_t count)
+{
+    int rc = 0;
+    for (struct staged *x = all; x < all + count; x++) {
+        if (x->old == NULL) continue;
+        x->old_subject_count = x->old->config.subject_count;
+        x->old->config.subject_count = 0;
+    }
+    for (struct staged *x = all; rc == 0 && x < all + count; x++) {
+        rc = admit(a, x->stream, &x->config);
+    }
+    for (struct staged *x = all; x < all + count; x++) {
+        if (x->old != NULL) x->old->config.subject_count = x->old_subject_count;
+    }
+    return rc == 0;
+}
+
+static void swap_all(struct apply *a, struct staged *all, size_t count)
+{
+    for (struct staged *x = all; x < all + count; x++) {
+        const struct state_removal removal = {.kind = REMOVAL_REPLACE, .replacement = x->stream};
+        if (x->old != NULL) WATCH(a->state, removing, x->old, &removal);
+    }
+    for (struct staged *x = all; x < all + count; x++) {
+        if (!text_equal(x->config.name, x->stream->config.name))
+            take_place(a->state, x->stream, &x->config);
+    }
+    for (struct staged *x = all; x < all + count; x++) {
+        complete(a, x->stream, &x->config);
+    }
+}
+
+void apply_restore_swap(struct apply *a, struct reader r)
+{
+    struct staged *all = NULL;
+    size_t count = 0;
+    bool ready = true;
+    while (ready && reader_left(&r) != 0) {
+        all = check_realloc(all, (count + 1) * sizeof *all);
+        ready = read_staged(a, &r, all, count);
+        count += ready;
+    }
+    if (ready && count != 0 && admit_all(a, all, count)) swap_all(a, all, count);
+    for (size_t i = 0; i < count; i++) {
+        stream_config_free(&all[i].config);
+    }
+    free(all);
 }
 
 /* The end of a restore counts the messages of every consumer. */

@@ -364,7 +364,9 @@ void apply_stream_drop(struct state *state, struct stream *s)
 void apply_stream_delete(struct apply *a, struct command_stream_delete *c)
 {
     struct stream *s = apply_stream(a, c->stream);
-    if (s != NULL) apply_stream_drop(a->state, s);
+    if (s == NULL) return;
+    WATCH(a->state, removing, s, &(struct state_removal){.kind = REMOVAL_DELETE});
+    apply_stream_drop(a->state, s);
 }
 
 void apply_stream_msg_delete_needs(struct needs *n, const struct command_msg_delete *c)

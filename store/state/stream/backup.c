@@ -1,6 +1,8 @@
 /* backup.c - see backup.h. */
 #include "store/state/stream/backup.h"
 
+#include <xxhash.h>
+
 #include "store/base/codec/header.h"
 #include "store/base/err.h"
 #include "store/base/subject_match.h"
@@ -12,10 +14,25 @@
 
 #define PENDING_PER_RECORD 4096
 
+/* clang-format off */
+static const struct wire_field *const lost_fields = WIRE_LIST(
+    WIRE(U64, backup_lost, undo), WIRE(VARINT, backup_lost, number), WIRE(BOOL, backup_lost, continues),
+    WIRE(BOOL, backup_lost, rolls_up), WIRE(VARINT, backup_lost, present), WIRE(TEXT16, backup_lost, guard),
+    WIRE(VARINT, backup_lost, newer), WIRE(TEXT16, backup_lost, clears), WIRE(TEXT32, backup_lost, readers));
+/* clang-format on */
+
 static size_t begin(struct writer *w, enum backup_kind kind)
 {
     writer_u8(w, (uint8_t)kind);
     return writer_open32(w);
+}
+
+struct backup_print backup_print_of(const struct store_msg *m)
+{
+    uint64_t header = XXH3_64bits(m->header.at, m->header.bytes);
+    bool changed = memmem(m->subject.at, m->subject.bytes, "\xef\xbf\xbd", 3) != NULL;
+    return (struct backup_print){XXH3_64bits_withSeed(m->body.at, m->body.bytes, header) | 1,
+                                 changed ? 0 : XXH3_64bits(m->subject.at, m->subject.bytes) | 1};
 }
 
 void backup_put_head(struct writer *w)
@@ -125,6 +142,27 @@ void backup_put_histories(struct writer *w, const struct stream *s)
     writer_close32(w, at);
 }
 
+void backup_put_lost(struct writer *w, const struct backup_lost *lost)
+{
+    size_t at = begin(w, BACKUP_LOST);
+    wire_put(w, lost_fields, lost);
+    wire_put(w, entry_message_fields, &lost->message);
+    writer_close32(w, at);
+}
+
+bool backup_get_lost(struct reader r, struct backup_lost *out)
+{
+    *out = (struct backup_lost){0};
+    wire_get(&r, lost_fields, out);
+    return !r.bad && backup_get_message(r, &out->message);
+}
+
+void backup_put_record(struct writer *w, enum backup_kind kind, struct text body)
+{
+    writer_u8(w, (uint8_t)kind);
+    writer_text32(w, body);
+}
+
 void backup_put_lapsed(struct writer *w, const struct store_msg *m)
 {
     size_t at = begin(w, BACKUP_LAPSED);
@@ -201,12 +239,17 @@ int64_t backup_restore_idle_since(const struct stream *s)
     return watched ? apply->restore_active_ns : INT64_MAX;
 }
 
+bool backup_restore_staged(const struct stream *s)
+{
+    return s->apply->restoring && (s->apply->restore_flags & RESTORE_STAGED) != 0;
+}
+
 bool backup_restore_resumable(const struct stream *s, const struct stream_config *config)
 {
     /* Consumers that have arrived would be outdated. */
     if (!s->apply->restoring || s->consumers.count != 0) return false;
     /* Only the operator's own restore is exempt from the account's limits. */
-    if ((s->apply->restore_flags & RESTORE_SAME_LIMITS) != 0) return false;
+    if ((s->apply->restore_flags & (RESTORE_SAME_LIMITS | RESTORE_STAGED)) != 0) return false;
     /* The messages so far were counted for this storage, and trimmed to this limit. */
     int64_t per_subject = s->config.max_msgs_per_subject;
     return s->config.storage == config->storage &&
@@ -227,7 +270,7 @@ int backup_record(struct text t, size_t *bytes, uint8_t *kind)
     if (t.bytes < BACKUP_RECORD_BYTES) return 0;
     *kind = reader_u8(&r);
     uint32_t length = reader_u32(&r);
-    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_LAPSED || length > BACKUP_BODY_BYTES_MAX)
+    if (*kind < BACKUP_CONSUMER || *kind > BACKUP_SWAP || length > BACKUP_BODY_BYTES_MAX)
         return E_MALFORMED;
     if (reader_left(&r) >= length) *bytes = BACKUP_RECORD_BYTES + length;
     return 0;

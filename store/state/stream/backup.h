@@ -17,6 +17,11 @@
  * From LEVEL_SOURCE_HISTORY on, a stream record whose time is 0 only adds positions, and:
  *   lapsed    as message, for a schedule that must not fire
  *   histories for positions of the stream record: u64 identity and a history (source_history.h)
+ * From LEVEL_UNDO on:
+ *   undone    marks of undo_mark.h
+ * Only COMMAND_UNDO takes these two:
+ *   lost      struct backup_lost
+ *   swap      for each staged stream text16 account and text32 config
  *
  * The stream's config is sent apart. Records are a client's bytes: they pass through the log as
  * they came, and apply checks them. Thread: the state's. */
@@ -46,7 +51,33 @@ enum backup_kind {
     BACKUP_PENDING,
     BACKUP_HISTORIES,
     BACKUP_LAPSED,
+    BACKUP_UNDONE,
+    BACKUP_LOST,
+    BACKUP_SWAP,
 };
+
+/* A message that an undo appends to a complete stream. The messages of one object form a
+ * group, and the stream takes a group only if it takes the group's first message. */
+struct backup_lost {
+    uint64_t undo;       /* The id of the undo_mark. */
+    uint64_t number;     /* The message's place in that undo, from 1. */
+    bool continues;      /* It belongs to the group of the message before it. */
+    bool rolls_up;       /* It replaces the messages of its subject. */
+    stream_seq present;  /* If the stream has this sequence, it has not lost the group. */
+    struct text guard;   /* A subject, or empty. The message is left out if that subject */
+    stream_seq newer;    /* has a message after this sequence, other than the one just put back. */
+    struct text clears;  /* A subject whose messages are removed first, or empty. */
+    struct text readers; /* For each, u8 1 if it had the message, and text16 name. A consumer has
+                          * its name; a mirror or source has a dot and its stream's name. */
+    struct store_msg message;
+};
+
+/* Hashes by which `gannet import` compares a message on two servers. */
+struct backup_print {
+    uint64_t content; /* Of header and body; never 0. */
+    uint64_t subject; /* 0 if it has U+FFFD, which a server's JSON puts in place of other bytes. */
+};
+struct backup_print backup_print_of(const struct store_msg *m);
 
 void backup_put_head(struct writer *w);
 void backup_put_consumer(struct writer *w, const struct consumer *c);
@@ -65,6 +96,11 @@ void backup_put_stream(struct writer *w, const struct stream *s);
 void backup_put_histories(struct writer *w, const struct stream *s);
 /* Writes a stream record with the time of creation, and pairs of a source's identity and position. */
 void backup_put_positions(struct writer *w, int64_t created_ns, struct text pairs);
+void backup_put_lost(struct writer *w, const struct backup_lost *lost);
+/* Decodes the body of such a record. Returns false if it is malformed. */
+bool backup_get_lost(struct reader r, struct backup_lost *out);
+/* Writes a record of this kind with a body that the caller has encoded. */
+void backup_put_record(struct writer *w, enum backup_kind kind, struct text body);
 void backup_put_lapsed(struct writer *w, const struct store_msg *m);
 void backup_put_gone(struct writer *w, stream_seq first, const int64_t *seqs, size_t count);
 /* Writes the removals that the stream has acknowledged but not completed (bulk.h). */
@@ -84,6 +120,8 @@ struct stream *backup_origin(const struct stream *s, size_t nth);
 /* Returns the entry time since which an unfinished restore has made no step. Returns INT64_MAX for
  * a complete stream, and for a restore that may be resumed. */
 int64_t backup_restore_idle_since(const struct stream *s);
+/* Returns whether the stream is an unfinished restore that waits for BACKUP_SWAP. */
+bool backup_restore_staged(const struct stream *s);
 /* Returns whether a request with this config may continue the stream's restore. */
 bool backup_restore_resumable(const struct stream *s, const struct stream_config *config);
 /* Decodes the body of a message record. Returns false if it is malformed. */

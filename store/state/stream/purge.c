@@ -270,6 +270,7 @@ void apply_stream_purge(struct apply *a, struct command_purge *c)
         apply_refuse(a, JS_BAD_REQUEST);
         return;
     }
+    WATCH(a->state, removing, s, &(struct state_removal){.kind = REMOVAL_PURGE, .purge = c});
     struct store_counts counts = stream_counts(s);
     struct apply_rest rest = {.from = counts.first, .below = counts.last + 1, .left = UINT64_MAX};
     if (c->below != 0 && c->below < rest.below) rest.below = c->below;

@@ -48,3 +48,5 @@ int restore_rules_admit_consumers(struct apply *a,
 #define RESTORE_RULES_NO_SUBJECTS "{\"subjects\":[],"
 /* Ends the name that a stream has until it is complete and replaces another. */
 #define RESTORE_RULES_REPLACEMENT "~replacement"
+/* The detail of the error after which the tool sends an undo again at once. */
+#define RESTORE_RULES_BUSY "a consumer's backlog needs another step"

@@ -47,6 +47,7 @@ void stream_free(struct stream *s)
     expiry_free(&s->apply->ttl.resident);
     expiry_free(&s->apply->schedules);
     writer_free(&s->apply->last_msg_id);
+    writer_free(&s->apply->undone);
     sources_free(s);
     transform_free(s->apply->transform);
     transform_free(s->apply->republish);

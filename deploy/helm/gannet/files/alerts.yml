@@ -405,8 +405,8 @@ groups:
           severity: warning
         annotations:
           summary: "No recent backup"
-          description: "No backup of the whole cluster has completed in the last seven days. Replication does not protect against deletion by mistake. `gannet doctor` and the status page give the details."
-          action: "Run `gannet backup` on a schedule."
+          description: "No backup of the whole cluster has completed in the last seven days, or backups that came regularly are half a period late. Replication does not protect against deletion by mistake. `gannet doctor` and the status page give the details."
+          action: "Run `gannet backup` on a schedule. If it has one, read the output of its last run; its login may have failed."
       - alert: GannetBackupStalled
         expr: max by (job, namespace) (nats_gannet_condition{condition="backup_stalled"}) > 0
         for: 2m
