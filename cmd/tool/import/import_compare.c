@@ -24,6 +24,7 @@ struct side {
 struct comparison {
     struct side from, to;
     const char *name;
+    const struct import_known *known;
     struct arena arena;
 };
 
@@ -56,7 +57,8 @@ static int compare_messages(struct comparison *c)
     for (int poll = 0; rc == 0; poll++) {
         const struct js_answer_state *from = c->from.stream.state;
         const struct js_answer_state *to = c->to.stream.state;
-        if (from->last_seq == to->last_seq && from->messages <= to_first.messages &&
+        if (from->last_seq == to->last_seq &&
+            (from->messages <= to_first.messages || c->known->trimmed) &&
             to->messages <= from_first.messages)
             return 0;
         if (poll == EXPIRY_POLLS || from->last_seq != to->last_seq) return messages_differ(c);
@@ -68,9 +70,12 @@ static int compare_messages(struct comparison *c)
 
 static int compare_bodies(struct comparison *c)
 {
+    const struct import_known *known = c->known;
+    struct import_range range = {known->created == c->from.stream.created ? known->compared : 0,
+                                 c->from.stream.state->last_seq, known->trimmed};
     stream_seq seq = 0;
     int rc = import_bodies_compare((struct import_side){c->from.server, &c->from.stream},
-                                   (struct import_side){c->to.server, &c->to.stream}, &seq);
+                                   (struct import_side){c->to.server, &c->to.stream}, range, &seq);
     if (rc != 0 || seq == 0) return rc;
     return import_server_fail(c->to.server,
                               "both sides have message %" PRIu64 ", and they differ" ADVICE, seq);
@@ -134,9 +139,10 @@ static int compare_consumer(struct comparison *c, const struct import_info *from
 int import_compare(struct import_server *from,
                    struct import_server *to,
                    const char *stream,
+                   const struct import_known *known,
                    struct import_totals *totals)
 {
-    struct comparison c = {.from.server = from, .to.server = to, .name = stream};
+    struct comparison c = {.from.server = from, .to.server = to, .name = stream, .known = known};
     int rc = compare_messages(&c);
     if (rc == 0) rc = compare_bodies(&c);
     if (rc == 0) rc = import_consumers_list(from, &c.arena, stream, &c.from.consumers);

@@ -105,7 +105,7 @@ static int reader_create(struct reader_run *r)
     struct import_info made = {0};
     struct import_request request = {.table = &import_info_table, .once = true};
     (void)snprintf(r->name, sizeof r->name, IMPORT_READER_PREFIX "%.20s-%u",
-                   from->inbox + strlen("_INBOX."), m->readers);
+                   from->inbox + strlen("_INBOX."), m->from->readers);
     request.subject = arena_print(&r->arena, "$JS.API.CONSUMER.CREATE.%s", stream);
     request.body = arena_print(
         &r->arena,
@@ -139,7 +139,8 @@ static void reader_delete(struct reader_run *r)
 /* Copies as much as one reader delivers, and adjusts the credit for further ones. */
 static int read_some(struct import_messages *m, const struct import_info *stream, int *credit)
 {
-    struct reader_run r = {.messages = m, .stream = stream, .sid = READER_SID_FIRST + m->readers++};
+    struct reader_run r = {
+        .messages = m, .stream = stream, .sid = READER_SID_FIRST + m->from->readers++};
     stream_seq before = m->last;
     int created = reader_create(&r);
     int rc = created == 0 ? reader_consume(&r) : created;

@@ -19,7 +19,6 @@ struct import_messages {
     uint64_t count;  /* Messages copied. */
     int64_t time_ns; /* The time of the last one. */
     int64_t source_now_ns;
-    unsigned readers;
 };
 
 /* Copies the messages after m->last, up to the last sequence of the stream's state. */

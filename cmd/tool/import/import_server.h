@@ -15,7 +15,8 @@ struct import_server {
     int64_t patience_ms; /* How long one request is repeated. */
     bool gave_up; /* A request has used up the patience, so later ones get only a short time. */
     struct restore_client *restore; /* A restore to keep alive during waits, or NULL. */
-    uint64_t error_code;            /* JetStream's code, if it refused the latest request. */
+    unsigned readers;    /* The number of temporary consumers so far, which names the next. */
+    uint64_t error_code; /* JetStream's code, if it refused the latest request. */
 };
 
 /* The struct that an answer is decoded into begins with a pointer to this. */

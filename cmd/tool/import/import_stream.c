@@ -6,13 +6,18 @@
  * deleted. Only if the target then has as many messages as the source does the tool send the
  * consumers and the end record, which makes the stream usable.
  *
- * A resumable restore continues after the last message that the target has. */
+ * A resumable restore continues after the last message that the target has.
+ *
+ * The target's policies apply only to a finished stream. So with --follow, or if a policy will
+ * delete messages, the tool compares them while the stream is unfinished. */
 #include "cmd/tool/import/import_stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/tool/import/import_bodies.h"
 #include "cmd/tool/import/import_consumers.h"
+#include "cmd/tool/import/import_limits.h"
 #include "cmd/tool/import/import_messages.h"
 #include "cmd/tool/import/import_sources.h"
 #include "store/base/err.h"
@@ -31,6 +36,9 @@ struct copy {
     struct restore_client restore;
     struct import_messages messages;
     unsigned consumer_count;
+    struct import_known *known;
+    struct import_limits limits;
+    bool inspectable; /* The target answers questions about an unfinished stream. */
 };
 
 void import_say(const char *stream, const char *what)
@@ -56,6 +64,18 @@ static void explain_refusal(struct copy *c)
         (void)import_server_refused(&c->import->to, &error);
 }
 
+static int ask_limits(struct copy *c, const struct import_info *stream)
+{
+    int rc = import_limits_ask(&c->import->to, stream, &c->limits);
+    const char *text = import_limits_text(&c->arena, &c->limits);
+    c->inspectable = rc == 0;
+    c->known->trimmed = text[0] != '\0';
+    if (c->known->trimmed && !c->known->announced)
+        printf("%s: the target's policies will delete the messages beyond %s\n", c->name, text);
+    c->known->announced |= c->known->trimmed;
+    return rc == E_VERSION ? 0 : rc;
+}
+
 static int copy_begin(struct copy *c, const struct import_info *stream, bool resume)
 {
     int64_t created = stream->created > 0 ? stream->created : 1;
@@ -66,6 +86,9 @@ static int copy_begin(struct copy *c, const struct import_info *stream, bool res
     if (rc != 0) return rc;
     if (c->restore.last_seq == 0 && (resume || c->restore.level >= LEVEL_SOURCE_HISTORY))
         backup_put_created(&c->restore.out, created);
+    if (c->known->created != stream->created || c->restore.last_seq < c->known->compared)
+        c->known->compared = 0;
+    c->known->created = stream->created;
     c->import->from.restore = &c->restore;
     c->messages = (struct import_messages){.from = &c->import->from,
                                            .restore = &c->restore,
@@ -75,6 +98,30 @@ static int copy_begin(struct copy *c, const struct import_info *stream, bool res
 }
 
 /* ---- messages ---- */
+
+/* An interest stream has its limit per subject while it is unfinished too. */
+static bool loses_early(const struct copy *c, const struct import_info *stream)
+{
+    return stream->interest && c->limits.max_msgs_per_subject != 0;
+}
+
+static int compare_copied(struct copy *c, const struct import_info *stream)
+{
+    struct import *im = c->import;
+    struct import_range range = {c->known->compared, c->messages.last, loses_early(c, stream)};
+    stream_seq seq = 0;
+    if (!c->inspectable || (!im->follows && !c->known->trimmed) || range.last <= range.after)
+        return 0;
+    int rc = restore_client_sync(&c->restore);
+    if (rc == 0)
+        rc = import_bodies_compare((struct import_side){&im->from, stream},
+                                   (struct import_side){&im->to, NULL}, range, &seq);
+    if (rc == 0 && seq == 0) c->known->compared = range.last;
+    if (rc != 0 || seq == 0) return rc;
+    return import_server_fail(
+        &im->to, "message %" PRIu64 " differs at the target; delete the stream there to start over",
+        seq);
+}
 
 /* Waits until the target has applied all records, and has removed the messages before `first`. */
 static int ask_target(struct copy *c, stream_seq first, struct js_answer_state *out)
@@ -120,7 +167,8 @@ static int copy_round(struct copy *c, bool prune)
     rc = ask_target(c, prune ? state->first_seq : 0, &there);
     if (rc != 0) return rc;
     /* Messages with a TTL expire during a restore too. import_compare allows for that. */
-    bool expired = c->stream.message_ttls && there.messages < state->messages;
+    bool expired =
+        (c->stream.message_ttls || loses_early(c, &c->stream)) && there.messages < state->messages;
     if (there.last_seq <= last && (there.messages == state->messages || expired)) return 0;
     (void)import_server_fail(&im->from,
                              "the copy has %" PRIu64 " messages up to %" PRIu64
@@ -182,10 +230,22 @@ static int copy_positions(struct copy *c)
 
 /* ---- steps ---- */
 
+static int copy_preview(struct copy *c)
+{
+    int rc = import_limits_ask(&c->import->to, c->listed, &c->limits);
+    if (rc == E_VERSION)
+        return import_server_fail(&c->import->to,
+                                  "the target does not tell its policies for this stream");
+    if (rc != 0 || import_limits_text(&c->arena, &c->limits)[0] == '\0') return rc;
+    return import_limits_preview(&c->import->from, c->listed, &c->limits);
+}
+
 static int copy_follow(struct copy *c)
 {
-    int rc = copy_begin(c, c->listed, true);
+    int rc = ask_limits(c, c->listed);
+    if (rc == 0) rc = copy_begin(c, c->listed, true);
     if (rc == 0) rc = import_messages_copy(&c->messages, c->listed);
+    if (rc == 0) rc = compare_copied(c, c->listed);
     return rc == 0 ? restore_client_end(&c->restore) : rc;
 }
 
@@ -208,13 +268,14 @@ static int copy_forget(struct copy *c)
 
 static int copy_compare(struct copy *c)
 {
-    return import_compare(&c->import->from, &c->import->to, c->name, &c->import->totals);
+    return import_compare(&c->import->from, &c->import->to, c->name, c->known, &c->import->totals);
 }
 
 static int accept_existing(struct copy *c)
 {
     struct import_totals ignored = {0};
-    int rc = import_compare(&c->import->from, &c->import->to, c->name, &ignored);
+    c->known->compared = 0;
+    int rc = import_compare(&c->import->from, &c->import->to, c->name, c->known, &ignored);
     if (rc == 0)
         printf("%s: already imported up to %" PRIu64 "\n", c->name, c->stream.state->last_seq);
     return rc;
@@ -228,11 +289,13 @@ static int copy_finish(struct copy *c)
     /* A consumer that cannot be reached should fail the stream before the long copy. */
     if (rc == 0) rc = import_consumers_list(&im->from, &c->arena, c->name, &consumers);
     if (rc == 0) rc = ask_source(c, im->resumable);
+    if (rc == 0) rc = ask_limits(c, &c->stream);
     if (rc != 0) return rc;
     bool gaps_listed = c->stream.state->deleted.count == c->stream.state->num_deleted;
     rc = copy_begin(c, &c->stream, im->resumable && gaps_listed);
     if (rc == E_EXISTS && im->resumable) return accept_existing(c);
     if (rc == 0) rc = copy_messages(c);
+    if (rc == 0) rc = compare_copied(c, &c->stream);
     if (rc == 0) rc = copy_positions(c);
     if (rc == 0) rc = import_consumers_list(&im->from, &c->arena, c->name, &consumers);
     for (size_t i = 0; rc == 0 && i < consumers.count; i++) {
@@ -241,7 +304,8 @@ static int copy_finish(struct copy *c)
     if (rc != 0) return rc;
     const struct js_answer_state *state = c->stream.state;
     backup_put_end(&c->restore.out, state->last_seq,
-                   c->stream.message_ttls ? BACKUP_UNCOUNTED : state->messages);
+                   c->stream.message_ttls || loses_early(c, &c->stream) ? BACKUP_UNCOUNTED
+                                                                        : state->messages);
     rc = restore_client_end(&c->restore);
     if (rc != 0) return rc;
     printf("%s: %" PRIu64 " messages up to %" PRIu64 ", %u consumers", c->name, state->messages,
@@ -257,11 +321,16 @@ static int copy_finish(struct copy *c)
 /* Both connections are new for each stream, so that a failure cannot affect the next one. */
 bool import_stream(struct import *im, const struct import_info *listed, enum import_step step)
 {
-    static int (*const steps[])(struct copy * c) = {[IMPORT_FOLLOW] = copy_follow,
+    static int (*const steps[])(struct copy * c) = {[IMPORT_PREVIEW] = copy_preview,
+                                                    [IMPORT_FOLLOW] = copy_follow,
                                                     [IMPORT_FORGET] = copy_forget,
                                                     [IMPORT_FINISH] = copy_finish,
                                                     [IMPORT_COMPARE] = copy_compare};
     struct copy c = {.import = im, .listed = listed, .name = listed->name.at};
+    uint64_t key = map_hash(0, listed->name);
+    c.known = map_get_u64(&im->known, key);
+    if (c.known == NULL)
+        map_put_u64(&im->known, key, c.known = arena_alloc(&im->arena, sizeof *c.known));
     im->from.client = (struct tool_client){.fd = -1}; /* The first request connects. */
     int rc = import_server_open(&im->to);
     if (rc == 0) rc = steps[step](&c);

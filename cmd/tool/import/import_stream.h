@@ -4,10 +4,14 @@
 
 #include "cmd/tool/import/import_compare.h"
 #include "cmd/tool/import/import_info.h"
+#include "store/base/map.h"
 
 struct import {
     struct import_server from, to;
     bool resumable;              /* Unfinished streams stay at the target, and are continued. */
+    bool follows;                /* The tool compares messages as soon as it has copied them. */
+    struct map known;            /* struct import_known, by a hash of the stream's name. */
+    struct arena arena;          /* Holds those. */
     struct import_totals totals; /* Of the streams that IMPORT_COMPARE has accepted. */
 };
 
@@ -17,6 +21,7 @@ struct source_list {
 };
 
 enum import_step {
+    IMPORT_PREVIEW, /* Says what the target's policies will delete. */
     IMPORT_FOLLOW,  /* Copies new messages, and leaves the stream unfinished. */
     IMPORT_FORGET,  /* Deletes the unfinished stream at the target, if the source has deleted it. */
     IMPORT_FINISH,  /* Copies the rest and the consumers, and makes the stream usable. */

@@ -2,7 +2,7 @@
  * nats-server into a running Gannet, as a client of both.
  *
  * An import lists the source's streams, finishes each at the target, and then compares each with
- * the source. With --follow it first repeats a pass that copies new messages only. SIGUSR1 starts
+ * the source. With --follow it first repeats a pass that copies and compares new messages. SIGUSR1 starts
  * the cut-over: the passes end as soon as one finds nothing new, so little is left to copy while
  * the clients are down. */
 #include "cmd/tool/import/tool_import.h"
@@ -128,6 +128,7 @@ static bool finish_stream(struct job *j, const struct import_info *s)
     if (s->known) {
         printf("%s: %" PRIu64 " messages, %" PRIu64 " bytes\n", s->name.at, s->state->messages,
                s->state->bytes);
+        if (j->import.to.login.url != NULL) (void)import_stream(&j->import, s, IMPORT_PREVIEW);
     } else {
         import_say(s->name.at, "no leader answers for it");
     }
@@ -204,7 +205,7 @@ static bool read_words(struct job *j, int argc, char **argv)
          "or tls://...", .text = &im->from.login.url},
         {"--to", "URL", "a running Gannet", .text = &im->to.login.url},
         {"--stream", "NAME", "only this one; may be repeated", .list = &j->names},
-        {"--dry-run", NULL, "lists the source's streams", .on = &j->dry_run},
+        {"--dry-run", NULL, "lists the source's streams, and with --to what the target's policies will delete", .on = &j->dry_run},
         {"--resume", NULL, "keeps an unfinished stream at the target, continues one that an earlier "
          "run kept, and skips those that are complete", .on = &im->resumable},
         {"--follow", NULL, "keeps copying new messages until SIGUSR1; continues unfinished streams "
@@ -234,7 +235,10 @@ int tool_import(int argc, char **argv)
     im->to.side = "target";
     if (!read_words(&j, argc, argv)) return EXIT_USAGE;
     im->resumable |= j.follow;
+    im->follows = j.follow;
     bool done = (!j.follow || j.dry_run || follow(&j)) && finish_all(&j);
     arena_free(&j.seen.arena);
+    map_free(&im->known);
+    arena_free(&im->arena);
     return done ? 0 : EXIT_USAGE;
 }

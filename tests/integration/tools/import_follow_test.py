@@ -191,3 +191,46 @@ def test_it_logs_in_with_credentials_and_an_nkey_over_tls(env):
     assert spoiled not in told
     assert "Authorization Violation" in tool(env, *words, creds, status=1)
     assert "1 streams, 20 messages" in tool(env, *words, env.file("user.nk", target_user.seed_text + "\n"))
+
+
+@pytest.mark.parametrize("follows", [False, True])
+def test_the_policies_of_the_target_are_announced_and_are_no_failure(env, follows):
+    rules = 'policies: [{stream: LOG, set {max_msgs: 4}}, {stream: "KEYS", set {max_msgs_per_subject: 1}}]'
+    old, new = source(env), env.server("-c", env.file("new.conf", rules), name="new")
+    client, target = old.client(), backups.login(new)
+    for name in ("LOG", "KEYS"):
+        client.api(f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.*"]})
+        for i in range(10):
+            client.js_pub(f"{name}.{i % 3}", str(i))
+    add_consumer(client, "LOG", "reader", ack_policy="all")
+    client.double_ack(client.fetch("LOG", "reader", 5)[-1])
+    said = tool(env, *ends(old, new), "--dry-run")
+    assert "(max_msgs 4) will delete 6 of its 10 messages; a consumer may still wait for 1" in said
+    assert "(max_msgs_per_subject 1) will delete 7 of its 10" in said
+    assert not target.api("STREAM.NAMES")["streams"]
+    words = [env.binary, *ends(old, new), *["--follow"] * follows]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as running:
+        if follows:
+            assert any("Following the source" in line for line in running.stdout)
+            running.send_signal(signal.SIGUSR1)
+        running.stdout.read()
+    assert running.returncode == 0
+    assert messages(target, "LOG") == messages(client, "LOG")[6:]
+    servers.eventually(lambda: messages(target, "KEYS") == messages(client, "KEYS")[7:])
+    tool(env, *ends(old, new), "--resume")
+
+
+def test_the_cut_over_reads_no_message_that_was_compared_before(env, follow):
+    old, new = source(env), env.server(name="new")
+    client = old.client()
+    backups.login(new)
+    client.api("STREAM.CREATE.LOG", {"name": "LOG"})
+    backups.fill(client, "LOG", 5000, 10)
+    running = follow(old, new)
+    readers = client.sub("$JS.API.CONSUMER.CREATE.>")
+    gets = client.sub("$JS.API.STREAM.MSG.GET.>")
+    client.flush()
+    running.send_signal(signal.SIGUSR1)
+    assert running.wait(30) == 0
+    readers.none()
+    gets.none()
