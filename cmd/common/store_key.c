@@ -52,8 +52,19 @@ static int take_file(const char *path, char buffer[STORE_KEY_BYTES_MAX + 1], con
     return wrong == NULL ? 0 : E_KEY;
 }
 
-static int
-unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file, bool create)
+bool store_key_has_previous(void)
+{
+    return variable_value("GANNET_STORE_PREV_KEY") != NULL ||
+           variable_value("GANNET_STORE_PREV_KEY_FILE") != NULL;
+}
+
+enum unlocking { UNLOCK_READ, UNLOCK_CURRENT, UNLOCK_CREATE };
+
+static int unlock(struct keyring *k,
+                  struct env *env,
+                  const char *dir,
+                  const char *key_file,
+                  enum unlocking how)
 {
     char key[STORE_KEY_BYTES_MAX + 1];
     char prev_key[STORE_KEY_BYTES_MAX + 1];
@@ -63,7 +74,10 @@ unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file
                        &s.key);
     if (rc == 0)
         rc = take_file(variable_value("GANNET_STORE_PREV_KEY_FILE"), prev_key, &s.prev_key);
-    if (rc == 0) rc = create ? keyring_open(k, env, dir, &s, false) : keyring_read(k, env, dir, &s);
+    if (how == UNLOCK_CURRENT) s.prev_key = NULL;
+    if (rc == 0)
+        rc = how == UNLOCK_CREATE ? keyring_open(k, env, dir, &s, false)
+                                  : keyring_read(k, env, dir, &s);
     explicit_bzero(key, sizeof key);
     explicit_bzero(prev_key, sizeof prev_key);
     return rc;
@@ -71,10 +85,18 @@ unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file
 
 int store_key_unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file)
 {
-    return unlock(k, env, dir, key_file, false);
+    return unlock(k, env, dir, key_file, UNLOCK_READ);
+}
+
+int store_key_unlock_current(struct keyring *k,
+                             struct env *env,
+                             const char *dir,
+                             const char *key_file)
+{
+    return unlock(k, env, dir, key_file, UNLOCK_CURRENT);
 }
 
 int store_key_create(struct keyring *k, struct env *env, const char *dir, const char *key_file)
 {
-    return unlock(k, env, dir, key_file, true);
+    return unlock(k, env, dir, key_file, UNLOCK_CREATE);
 }

@@ -18,6 +18,11 @@ bool store_key_in_environment(void);
  * of `gannet server`. */
 NODISCARD int
 store_key_unlock(struct keyring *k, struct env *env, const char *dir, const char *key_file);
-/* The same with keyring_open, for a tool that encrypts files of its own. */
+/* Returns true if a variable gives a previous key, or names its file. */
+bool store_key_has_previous(void);
+/* As store_key_unlock, but without the previous key. */
+NODISCARD int
+store_key_unlock_current(struct keyring *k, struct env *env, const char *dir, const char *key_file);
+/* As store_key_unlock with keyring_open, for a tool that encrypts files of its own. */
 NODISCARD int
 store_key_create(struct keyring *k, struct env *env, const char *dir, const char *key_file);

@@ -45,6 +45,8 @@ int restore_client_begin(struct restore_client *r,
     if (request->account.bytes != 0) json_out_text(&j, "account", request->account);
     if (request->resume != 0) json_out_i64(&j, "resume", request->resume);
     if (request->replaces != 0) json_out_i64(&j, "replaces", request->replaces);
+    if (request->staged) json_out_bool(&j, "staged", true);
+    if (request->undo) json_out_bool(&j, "undo", true);
     if (request->no_subjects) json_out_bool(&j, "no_subjects", true);
     if (request->limits.bytes != 0) json_out_base64(&j, "limits", request->limits);
     (void)snprintf(subject, sizeof subject, "$JS.API.%s.RESTORE.%s",

@@ -27,6 +27,7 @@ struct restore_request {
     struct text limits;  /* The account's limits at the source, for the system account; or empty. */
     int64_t replaces;    /* The system account may have the stream of this time of creation replaced. */
     bool no_subjects;    /* The stream does not get its name as its subject. */
+    bool staged, undo;   /* See broker/js/api/restore.c. */
 };
 
 /* All calls fail as those of tool_client do, with E_DENIED if the server refuses, and E_EXISTS if

@@ -125,7 +125,10 @@ def archived_now(world: World, folder: str) -> str:
     beside=[True, False],
 )
 def rewind(world: World, follow: str, stream: str, mistake: str, beside: bool) -> None:
-    """Purges or deletes a stream, and restores the instant before that in its place. It may go `beside` it first."""
+    """Purges or deletes a stream, and restores the instant before that in its place.
+
+    First the instant goes `beside` the stream, or else `--undo` must bring the messages back.
+    """
     target, folder = world.ledger[stream], f"{world.env.folder}/backup-{follow}"
     if target.site != "hub":
         raise Inapplicable
@@ -150,5 +153,14 @@ def rewind(world: World, follow: str, stream: str, mistake: str, beside: bool) -
     if beside:
         restore(instant, "--as", old.name)
         check(old)
+    elif not target.origin and not any(each.origin for each in world.ledger.streams.values()):
+        archived_now(world, folder)
+        listing = world.node("hub").run("backup", "list", "--dir", folder, *key_flags(world)).stdout
+        number = re.findall(rf"stream {re.escape(target.name)} of account A  #(\d+)", listing)
+        done = tool(world, world.node("hub"), "restore", "--dir", folder, "--undo", number[-1]) if number else None
+        if done and done.returncode == 0:
+            check(target)
+        elif done and "needs feature level" not in done.stderr:
+            raise Violation("an undo fails", done.stderr + done.stdout)
     restore(instant, "--replace")
     check(target)

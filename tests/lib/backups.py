@@ -34,6 +34,13 @@ def login(node: servers.Node, user: str = "a", **options: Any) -> natsraw.Client
     return client
 
 
+def restart(node: servers.Node, binary: str | None = None) -> natsraw.Client:
+    """Restarts the node, perhaps as another version, and logs in."""
+    node.stop()
+    node.binary = binary or node.binary
+    return login(node.start())
+
+
 def url(node: servers.Node, user: str = "sys") -> str:
     return f"nats://{user}:{user}@127.0.0.1:{node.port}"
 

@@ -122,6 +122,21 @@ static bool follows_gap(const struct log_archive *archive,
     return strcmp(archive->files[0].series, series) != 0;
 }
 
+/* Deletes backup `i`. The log up to it stays for the older backups that are kept. */
+static int delete_backup(const struct backup_view *v,
+                         const struct log_archive *archive,
+                         const struct history *h,
+                         const struct backup_list *newest,
+                         size_t i)
+{
+    int rc = 0;
+    for (size_t k = 0; rc == 0 && k < i; k++) {
+        if (why_kept(v, archive, newest, &h->at[k]) != NULL)
+            rc = log_archive_end_at(archive, &h->at[k], &h->at[i]);
+    }
+    return rc == 0 ? backup_folder_delete(archive->folder, h->at[i].name) : rc;
+}
+
 int backup_history_prune(struct backup_folder *f,
                          const struct backup_view *v,
                          const struct backup_list *newest,
@@ -148,7 +163,7 @@ int backup_history_prune(struct backup_folder *f,
         }
         bool has_messages = other->contents.messages != 0;
         if (!after_gap && (has_messages ? newer_with_messages : newer) >= keep)
-            rc = backup_folder_delete(f, other->name);
+            rc = delete_backup(v, &archive, &h, newest, i);
         newer++;
         newer_with_messages += has_messages;
     }

@@ -173,7 +173,7 @@ int backup_stopped_take(struct backup_folder *f,
     crash_note_start(NULL); /* A crash names the entry, which is the value for --before. */
     int rc = take_store(&s, arena_print(&f->arena, "%s/data", s.dir), &flushed);
     if (rc != 0) return rc;
-    rc = backup_view_open_copy(&s.view, f, &flushed);
+    rc = backup_view_open_copy(&s.view, f, &flushed, 0);
     if (rc == 0) rc = replay(&s);
     if (rc == 0) rc = take_checkpoint(&s, out);
     backup_view_close(&s.view);

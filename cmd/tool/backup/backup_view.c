@@ -9,16 +9,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/recovery/adopt.h"
+#include "cmd/tool/backup/scratch_dir.h"
 #include "store/base/bug.h"
 #include "store/base/err.h"
 #include "store/kv/kv.h"
+#include "store/state/common/undo_mark.h"
 #include "store/state/config/stream_rules.h"
 #include "store/state/stream/backup.h"
 #include "store/state/stream/restore_rules.h"
 
 #define CACHE_BYTES MIB(16)
 #define BUDGET_BYTES MIB(128)
+#define SPARE_BYTES MIB(1) /* For RocksDB's own files. */
 
 static int copy_file(const char *from, const char *to, struct progress *progress)
 {
@@ -39,22 +41,19 @@ static int copy_file(const char *from, const char *to, struct progress *progress
 static int link_files(struct backup_view *v,
                       struct backup_folder *f,
                       const struct backup_list *list,
-                      bool copy)
+                      bool copy,
+                      uint64_t log_bytes)
 {
     struct progress progress = progress_start("Copying the backup");
     const struct backup_file *files = list->files.at;
-    const char *tmp = getenv("TMPDIR");
     char target[BACKUP_PATH_BYTES];
-    if (tmp == NULL || tmp[0] == '\0') tmp = "/tmp";
-    (void)snprintf(v->dir, sizeof v->dir, "%s/gannet-backup-XXXXXX", tmp);
-    if (mkdtemp(v->dir) == NULL) {
-        v->dir[0] = '\0';
-        return backup_fail(E_IO, "cannot create a directory in %s: %s; set TMPDIR", tmp,
-                           strerror(errno));
-    }
     for (size_t i = 0; i < list->files.count; i++) {
         progress.total += files[i].bytes;
     }
+    uint64_t needed_bytes = (copy ? progress.total : 0) + SPARE_BYTES;
+    int rc = scratch_dir_create(v->dir);
+    if (rc == 0) rc = scratch_dir_check(v->dir, needed_bytes, needed_bytes + log_bytes);
+    if (rc != 0) return rc;
     for (size_t i = 0; i < list->files.count; i++) {
         const char *path = arena_print(&f->arena, "%s/%s", v->dir, files[i].name.at);
         backup_folder_path(f, files[i].digest, "", target);
@@ -141,14 +140,16 @@ static void list_streams(struct backup_view *v)
 
 /* ---- the view ---- */
 
-static int
-open_view(struct backup_view *v, struct backup_folder *f, const struct backup_list *list, bool copy)
+static int open_view(struct backup_view *v,
+                     struct backup_folder *f,
+                     const struct backup_list *list,
+                     bool copy,
+                     uint64_t log_bytes)
 {
-    static const struct state_watcher no_watcher;
     struct store_options so = {.env = f->env, .budget_bytes = BUDGET_BYTES};
-    struct state_options o = {.watcher = &no_watcher};
+    struct state_options o = {.watcher = &v->watcher};
     *v = (struct backup_view){.env = f->env};
-    int rc = link_files(v, f, list, copy);
+    int rc = link_files(v, f, list, copy, log_bytes);
     if (rc != 0) return rc;
     v->outer_keys = f->env->keys;
     rc = store_key_unlock(&v->keyring, f->env, v->dir, f->key_file);
@@ -170,14 +171,37 @@ open_view(struct backup_view *v, struct backup_folder *f, const struct backup_li
 
 int backup_view_open(struct backup_view *v, struct backup_folder *f, const struct backup_list *list)
 {
-    return open_view(v, f, list, false);
+    return open_view(v, f, list, false, 0);
 }
 
 int backup_view_open_copy(struct backup_view *v,
                           struct backup_folder *f,
-                          const struct backup_list *list)
+                          const struct backup_list *list,
+                          uint64_t log_bytes)
 {
-    return open_view(v, f, list, true);
+    return open_view(v, f, list, true, log_bytes);
+}
+
+bool backup_view_unlocks(struct backup_folder *f, const struct backup_list *list, bool current)
+{
+    const struct backup_file *files = list->files.at;
+    const struct cipher_keys *outer_keys = f->env->keys;
+    char dir[BACKUP_PATH_BYTES];
+    char target[BACKUP_PATH_BYTES];
+    struct keyring keyring = {0};
+    int rc = 0;
+    for (size_t i = 0; i < list->files.count; i++) {
+        if (!text_equal(files[i].name, TEXT(KEYRING_NAME)) || scratch_dir_create(dir) != 0)
+            continue;
+        backup_folder_path(f, files[i].digest, "", target);
+        if (symlink(target, arena_print(&f->arena, "%s/" KEYRING_NAME, dir)) == 0)
+            rc = (current ? store_key_unlock_current : store_key_unlock)(&keyring, f->env, dir,
+                                                                         f->key_file);
+        keyring_close(&keyring);
+        f->env->keys = outer_keys;
+        scratch_dir_delete(dir);
+    }
+    return rc != E_KEY;
 }
 
 static void flushed(void *ctx, struct store_at at)
@@ -218,7 +242,8 @@ void backup_view_close(struct backup_view *v)
     if (v->store != NULL) store_close(v->store);
     keyring_close(&v->keyring);
     if (v->outer_keys != NULL) v->env->keys = v->outer_keys;
-    if (v->dir[0] != '\0') adopt_remove(v->env, v->dir);
+    scratch_dir_delete(v->dir);
+    *v = (struct backup_view){0};
 }
 
 struct writer backup_view_config(const struct stream *s)
@@ -289,6 +314,8 @@ int backup_view_records(struct stream *s, struct backup_sink *sink)
     if (rc != 0) return rc;
     backup_put_stream(sink->out, s);
     if (sink->level >= LEVEL_SOURCE_HISTORY) backup_put_histories(sink->out, s);
+    if (sink->level >= LEVEL_UNDO && undo_mark_all(s).bytes != 0)
+        backup_put_record(sink->out, BACKUP_UNDONE, undo_mark_all(s));
     return sink->flush(sink->ctx);
 }
 

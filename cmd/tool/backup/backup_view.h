@@ -15,6 +15,7 @@ struct backup_view {
     const struct cipher_keys *outer_keys; /* Those of a view that was opened before. */
     struct store *store;
     struct state *state;
+    struct state_watcher watcher; /* The owner may set members while it applies entries. */
     /* In the order of a restore, without unfinished restores. A stream comes before those that it
      * copies from, so that an interest or work-queue origin knows all its readers at once. */
     struct stream **streams;
@@ -35,14 +36,19 @@ struct backup_sink {
 /* The view must be closed even if this fails. */
 NODISCARD int
 backup_view_open(struct backup_view *v, struct backup_folder *f, const struct backup_list *list);
-/* The same with a copy of the files in the temporary directory, so that entries can be applied. */
+/* The same with a copy of the files in the temporary directory, so that entries can be applied.
+ * `log_bytes` is their size, if it is known. */
 NODISCARD int backup_view_open_copy(struct backup_view *v,
                                     struct backup_folder *f,
-                                    const struct backup_list *list);
+                                    const struct backup_list *list,
+                                    uint64_t log_bytes);
+/* Returns false if the backup needs another key. `current` leaves the previous key out. */
+bool backup_view_unlocks(struct backup_folder *f, const struct backup_list *list, bool current);
 /* Applies the next entry to a copy. The payload is empty for an entry without commands. */
 void backup_view_apply(struct backup_view *v, struct store_at at, struct slice payload);
 /* Flushes a copy after its last entry, and lists its streams again. */
 void backup_view_settle(struct backup_view *v);
+/* Leaves the view zeroed. */
 void backup_view_close(struct backup_view *v);
 /* Returns the stream's config as JSON. The caller frees it. */
 struct writer backup_view_config(const struct stream *s);

@@ -1,12 +1,11 @@
 /* follow_events.c - see follow_events.h. */
 #include "cmd/tool/backup/follow_events.h"
 
-#include <inttypes.h>
-
-#include "cmd/tool/backup/follow_replay.h"
+#include "cmd/tool/backup/undo_lost.h"
 #include "store/base/err.h"
 #include "store/base/map.h"
 #include "store/state/command/command.h"
+#include "store/state/stream/backup.h"
 
 uint32_t follow_events_put_names(struct writer *w,
                                  struct record_sealer *s,
@@ -26,27 +25,74 @@ uint32_t follow_events_put_names(struct writer *w,
     return named;
 }
 
-static void put_command(struct writer *w,
-                        struct record_sealer *s,
-                        const struct archived *entry,
-                        const struct command *c)
+struct noter {
+    struct writer *out;
+    struct record_sealer *sealer;
+    const struct archived *entry;
+};
+
+struct noted {
+    uint8_t kind;
+    uint32_t stream;
+    struct text filter, object, account, name;
+};
+
+static void put_event(const struct noter *n, const struct noted *event)
 {
-    bool purges = c->type == COMMAND_STREAM_PURGE;
-    bool replaces =
-        c->type == COMMAND_RESTORE && c->restore.step == RESTORE_BEGIN && c->restore.stream != 0;
-    if (!c->decoded || (!purges && !replaces && c->type != COMMAND_STREAM_DELETE)) return;
-    struct archived record = *entry;
+    struct archived record = *n->entry;
     struct writer payload = {0};
-    uint32_t deleted = replaces ? c->restore.stream : c->stream_delete.stream;
-    writer_u32(&payload, purges ? c->purge.stream : deleted);
-    writer_text16(&payload, purges ? c->purge.filter : TEXT(""));
-    record.kind = purges ? ARCHIVED_PURGE : replaces ? ARCHIVED_REPLACE : ARCHIVED_DELETE;
+    writer_u32(&payload, event->stream);
+    writer_text16(&payload, event->filter);
+    writer_text16(&payload, event->object);
+    writer_text16(&payload, event->account);
+    writer_text16(&payload, event->name);
+    record.kind = event->kind;
     record.payload = writer_all(&payload);
-    log_record_file_put(w, s, &record);
+    log_record_file_put(n->out, n->sealer, &record);
     writer_free(&payload);
 }
 
-/* Passes the next command if it only publishes. Decoding it would read each message. */
+static void put_swap(const struct noter *n, struct text records)
+{
+    struct reader r = reader_of(records.at, records.bytes);
+    if (reader_u8(&r) != BACKUP_SWAP) return;
+    for (r = reader_sub(&r, reader_u32(&r)); !r.bad && reader_left(&r) != 0;) {
+        struct stream_config config;
+        struct text account = reader_text16(&r);
+        if (stream_config_read(reader_text32(&r), &config) != 0) return;
+        put_event(n, &(struct noted){ARCHIVED_REPLACE, .account = account, .name = config.name});
+        stream_config_free(&config);
+    }
+}
+
+static void put_publish(const struct noter *n, const struct command_publish *c)
+{
+    struct arena arena = {0};
+    struct undo_object object;
+    if ((c->flags & PUBLISH_ROLLUP_SUBJECT) != 0 &&
+        undo_lost_read_object(&arena, c->subject, c->body, &object) && object.deleted) {
+        if (object.name.bytes > UINT16_MAX) object.name.bytes = UINT16_MAX;
+        put_event(n,
+                  &(struct noted){ARCHIVED_PURGE, c->stream, object.chunks, .object = object.name});
+    }
+    arena_free(&arena);
+}
+
+static void put_command(const struct noter *n, const struct command *c)
+{
+    if (!c->decoded) return;
+    if (c->type == COMMAND_PUBLISH) put_publish(n, &c->publish);
+    if (c->type == COMMAND_UNDO) put_swap(n, c->restore.records);
+    if (c->type == COMMAND_STREAM_PURGE)
+        put_event(n, &(struct noted){ARCHIVED_PURGE, c->purge.stream, .filter = c->purge.filter});
+    if (c->type == COMMAND_STREAM_DELETE)
+        put_event(n, &(struct noted){ARCHIVED_DELETE, .stream = c->stream_delete.stream});
+    if (c->type == COMMAND_RESTORE && c->restore.step == RESTORE_BEGIN && c->restore.stream != 0 &&
+        (c->restore.flags & RESTORE_STAGED) == 0)
+        put_event(n, &(struct noted){ARCHIVED_REPLACE, .stream = c->restore.stream});
+}
+
+/* Passes the next command if it only adds messages. Decoding it would read each of them. */
 static bool skip_publishes(struct reader *commands)
 {
     struct reader rest = *commands;
@@ -54,6 +100,9 @@ static bool skip_publishes(struct reader *commands)
     struct command_tag tag;
     uint8_t type = entry_get_tag(&fields, &tag);
     if (rest.bad || (type != COMMAND_PUBLISH && type != COMMAND_RUN)) return false;
+    (void)reader_varint(&fields); /* The stream; a publish's flags follow. */
+    if (type == COMMAND_PUBLISH && (reader_varint(&fields) & PUBLISH_ROLLUP_SUBJECT) != 0)
+        return false;
     *commands = rest;
     return true;
 }
@@ -68,7 +117,7 @@ void follow_events_put(struct writer *w, struct record_sealer *s, const struct a
         while (!batches.bad && reader_left(&commands) != 0) {
             if (skip_publishes(&commands)) continue;
             if (command_next(&commands, &c) != 0) break;
-            put_command(w, s, entry, &c);
+            put_command(&(struct noter){w, s, entry}, &c);
             command_free(&c);
         }
     }
@@ -76,69 +125,85 @@ void follow_events_put(struct writer *w, struct record_sealer *s, const struct a
 
 /* ---- listing ---- */
 
+#define STREAM_FORMAT "stream %s of account %s"
+
 struct listing {
     struct log_archive *archive;
-    struct map names;  /* By id: "stream NAME of account NAME". */
-    log_index printed; /* The last entry in the files before this one. */
+    follow_event_taker *take;
+    void *ctx;
+    struct map names;   /* By id: "stream NAME of account NAME". */
+    struct map objects; /* By a hash of stream and filter: the objects whose purge is to come. */
+    log_index passed;   /* The last entry in the files before this one. */
     log_index last;
-    size_t lines;
 };
 
-static void take(struct listing *l, const struct archived *record)
+/* Returns true for the purge that completes the deletion of an object, which is listed already. */
+static bool ends_deletion(struct listing *l, uint32_t id, struct text filter, struct text object)
+{
+    uint64_t key = map_hash(id, filter);
+    bool awaited = map_take_u64(&l->objects, key) != NULL;
+    if (object.bytes != 0) map_put_u64(&l->objects, key, l);
+    return awaited && object.bytes == 0;
+}
+
+static void take_record(struct listing *l, size_t file, const struct archived *record)
 {
     struct arena *arena = &l->archive->folder->arena;
     struct reader r = reader_of(record->payload.at, record->payload.bytes);
     uint32_t id = reader_u32(&r);
-    const char *text = arena_string(arena, reader_text16(&r));
-    if (record->kind == ARCHIVED_NAME) {
-        const char *name = arena_string(arena, reader_text16(&r));
+    struct text filter = arena_text(arena, reader_text16(&r));
+    struct text object = arena_text(arena, reader_text16(&r));
+    if (record->kind == ARCHIVED_NAME) { /* Its two texts are the account and the name. */
         if (map_get_u64(&l->names, id) == NULL)
-            map_put_u64(&l->names, id, arena_print(arena, "stream %s of account %s", name, text));
+            map_put_u64(&l->names, id, arena_print(arena, STREAM_FORMAT, object.at, filter.at));
         return;
     }
-    if (record->index <= l->printed) return; /* It was fetched again after a restart. */
-    const char *stream = map_get_u64(&l->names, id);
-    const char *removal = record->kind == ARCHIVED_PURGE ? "purge" : "delete";
-    if (l->lines++ == 0) printf("\nDeletes and purges; --until one of these times undoes it:\n");
-    printf("%-30s  %-7s %s%s%s\n", follow_replay_time(arena, record->time_ns),
-           record->kind == ARCHIVED_REPLACE ? "replace" : removal,
-           stream != NULL ? stream : "a short-lived stream", text[0] != '\0' ? ", subject " : "",
-           text);
+    if (record->index <= l->passed) return; /* It was fetched again after a restart. */
     l->last = record->index;
+    if (ends_deletion(l, id, filter, object)) return;
+    const char *account = arena_string(arena, reader_text16(&r));
+    const char *name = arena_string(arena, reader_text16(&r));
+    const char *stream =
+        id == 0 ? arena_print(arena, STREAM_FORMAT, name, account) : map_get_u64(&l->names, id);
+    const char *removal = record->kind == ARCHIVED_PURGE ? "purge" : "delete";
+    char *text = arena_print(
+        arena, "%-7s %s%s%s%s%s", record->kind == ARCHIVED_REPLACE ? "replace" : removal,
+        stream != NULL ? stream : "a short-lived stream", filter.bytes != 0 ? ", subject " : "",
+        filter.at, object.bytes != 0 ? ", deleted object " : "", object.at);
+    for (char *at = text; *at != '\0'; at++) {
+        if ((uint8_t)*at < ' ' || *at == '\x7f') *at = '?'; /* A client has chosen the names. */
+    }
+    l->take(l->ctx, &(struct follow_event){file, record->index, record->time_ns, stream, text});
 }
 
-static int print_file(struct listing *l, const struct archive_file *name)
+static int read_file(struct listing *l, size_t i)
 {
     char path[BACKUP_PATH_BYTES];
     struct record_file file;
     struct archived record;
-    log_archive_path(l->archive, name, LOG_ARCHIVE_EVENTS, path);
+    log_archive_path(l->archive, &l->archive->files[i], LOG_ARCHIVE_EVENTS, path);
     int rc = log_record_file_open(&file, path);
     while (rc == 0 && (rc = log_record_file_next(&file, &record)) == 0) {
         rc = log_record_file_unseal(&file, &l->archive->keyring.keys, &record);
-        if (rc == 0) take(l, &record);
+        if (rc == 0) take_record(l, i, &record);
     }
     log_record_file_close(&file);
-    l->printed = l->last;
+    l->passed = l->last;
     if (rc == E_NOTFOUND || rc == E_AGAIN) return 0;
     return backup_fail(rc, "cannot read all of %s: %s", path, err_text(rc));
 }
 
-int follow_events_print(struct log_archive *a)
+int follow_events_each(struct log_archive *a, follow_event_taker *take, void *ctx)
 {
     int rc = 0;
-    size_t lines = 0;
-    if (a->count == 0) return 0;
-    if (log_archive_unlock(a, false) != 0)
-        return backup_fail(0, "deletes and purges are not listed");
     for (size_t i = 0; i < a->count;) {
-        struct listing l = {.archive = a, .lines = lines};
+        struct listing l = {.archive = a, .take = take, .ctx = ctx};
         for (size_t end = log_archive_series_end(a, i); i < end; i++) {
-            int failed = print_file(&l, &a->files[i]);
+            int failed = read_file(&l, i);
             if (failed != 0) rc = failed;
         }
-        lines = l.lines;
         map_free(&l.names);
+        map_free(&l.objects);
     }
     return rc;
 }

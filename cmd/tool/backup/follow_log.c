@@ -17,6 +17,7 @@
 
 #include "cmd/node/node_backup.h"
 #include "cmd/node/node_follow.h"
+#include "cmd/tool/backup/backup_view.h"
 #include "cmd/tool/backup/follow_events.h"
 #include "cmd/tool/backup/log_appender.h"
 #include "cmd/tool/progress.h"
@@ -31,6 +32,7 @@
 #define ANSWER_MS 3000
 #define WAITS_MAX 15 /* Pauses at a node without a leader: longer than an election takes. */
 #define BACKUP_RETRY_MS 10000
+#define SET_BACK_NS (10 * (int64_t)NS_PER_S) /* Less may be the difference between two nodes. */
 
 struct follower {
     const struct follow_options *o;
@@ -43,6 +45,8 @@ struct follower {
     struct archived last;  /* The last entry's index and term, and the latest time. */
     struct writer partial; /* The beginning of the next entry. */
     uint32_t named;
+    log_index durable;
+    int64_t entry_ns; /* The time of the last entry. */
     int64_t durable_ns, synced_ms;
     bool lost;       /* The tool has reported that it has no connection. */
     bool served;     /* A node has served its log. */
@@ -80,8 +84,9 @@ static void put_mark(struct follower *f)
 static int sync_files(struct follower *f)
 {
     if (f->entries.file == NULL) return 0;
-    if (f->last.time_ns > f->durable_ns) put_mark(f);
+    if (f->last.time_ns != f->durable_ns) put_mark(f);
     int rc = write_files(f, true);
+    f->durable = f->last.index;
     f->durable_ns = f->last.time_ns;
     f->synced_ms = progress_now_ms();
     return rc;
@@ -147,6 +152,13 @@ static void end_backup(struct follower *f)
 
 /* ---- entries ---- */
 
+/* The archive's time follows a clock that is set back. */
+static void take_time(struct follower *f, int64_t time_ns)
+{
+    if (time_ns > f->last.time_ns || time_ns < f->last.time_ns - SET_BACK_NS)
+        f->last.time_ns = time_ns > f->entry_ns ? time_ns : f->entry_ns;
+}
+
 static int begin_series(struct follower *f, const struct follow_reply *reply)
 {
     if (f->name.cluster != 0) {
@@ -163,6 +175,7 @@ static int begin_series(struct follower *f, const struct follow_reply *reply)
     f->last =
         (struct archived){.index = reply->index, .term = reply->term, .time_ns = reply->time_ns};
     f->partial.bytes = 0;
+    f->entry_ns = 0;
     f->backup_due_ms = 0;
     return rc == 0 ? begin_file(f) : rc;
 }
@@ -188,7 +201,8 @@ static void take_entries(struct follower *f, struct text piece)
         log_record_file_put(&f->entries.buffer, &f->sealer, &entry);
         f->last.index = entry.index;
         f->last.term = entry.term;
-        if (entry.time_ns > f->last.time_ns) f->last.time_ns = entry.time_ns;
+        if (entry.time_ns != 0) f->entry_ns = entry.time_ns;
+        if (entry.time_ns != 0) take_time(f, entry.time_ns);
         taken = piece.bytes - reader_left(&r);
     }
     if (continues) {
@@ -213,6 +227,7 @@ static int ask(struct follower *f, struct follow_reply *reply)
     struct writer w = writer_over(body, sizeof body);
     struct text answer = {0};
     wire_put(&w, follow_request_fields, &request);
+    writer_u64(&w, f->durable);
     int rc = f->client.fd >= 0 ? 0 : tool_client_login_from(&f->client, f->o->login, f->address);
     f->client.wait_ms = ANSWER_MS;
     if (rc == 0)
@@ -238,11 +253,12 @@ static int take_reply(struct follower *f, const struct follow_reply *reply)
     if (f->name.cluster == 0) return 0;
     f->named = follow_events_put_names(&f->events.buffer, &f->sealer, reply->names, f->named);
     take_entries(f, reply->entries);
-    if (reply->status == FOLLOW_CURRENT && reply->time_ns > f->last.time_ns)
-        f->last.time_ns = reply->time_ns;
+    if (reply->status == FOLLOW_CURRENT) take_time(f, reply->time_ns);
     if (f->entries.bytes >= FILE_BYTES && f->last.index != f->name.after) return begin_file(f);
     if (progress_now_ms() - f->synced_ms >= SYNC_MS) return sync_files(f);
-    return f->entries.buffer.bytes >= WRITE_BYTES ? write_files(f, false) : 0;
+    /* A node of version 0.4.0 keeps only the entries after the last one that it has sent. */
+    bool pauses = reply->status != FOLLOW_MORE;
+    return pauses || f->entries.buffer.bytes >= WRITE_BYTES ? write_files(f, false) : 0;
 }
 
 static void leave_node(struct follower *f)
@@ -293,7 +309,8 @@ static int follow(struct follower *f)
     return rc == 0 ? sync_files(f) : rc;
 }
 
-/* Continues after the archive's last intact entry, and finds when its next backup is due. */
+/* Continues after the archive's last intact entry, and finds when its next backup is due: at once,
+ * if the newest one needs the previous key. */
 static int resume(struct follower *f)
 {
     const struct log_archive *a = &f->archive;
@@ -305,10 +322,12 @@ static int resume(struct follower *f)
     }
     if (f->last.kind == 0) return 0;
     f->name = a->files[i];
-    f->durable_ns = f->last.time_ns;
+    f->durable_ns = f->entry_ns = f->last.time_ns;
     if (series_has_backup(f) && backup_folder_load(&f->folder, NULL, &newest) == 0 &&
-        log_archive_continuing(a, &newest) != a->count) {
+        log_archive_continuing(a, &newest) != a->count &&
+        (!store_key_has_previous() || backup_view_unlocks(&f->folder, &newest, true))) {
         int64_t age_ms = (env_wall_ns(f->folder.env) - newest.time_ns) / (int64_t)NS_PER_MS;
+        if (age_ms < 0) age_ms = 0; /* The clock was ahead. */
         f->backup_due_ms = progress_now_ms() + (int64_t)f->o->every_s * 1000 - age_ms;
     }
     return begin_file(f);

@@ -3,255 +3,372 @@
 
 #include <inttypes.h>
 
+#include "cmd/tool/backup/archive_survey.h"
+#include "cmd/tool/backup/follow_events.h"
+#include "cmd/tool/backup/typed_time.h"
 #include "store/base/err.h"
 #include "store/base/file.h"
-#include "store/base/json_out.h"
 
-const char *follow_replay_time(struct arena *a, int64_t ns)
+struct replay {
+    struct follow_replay *r;
+    struct log_archive archive;
+    struct archive_survey survey;
+    struct backup_list named; /* Its name is NULL if the user has named no backup. */
+    const struct archive_run *run;
+    log_index index; /* The restore point. */
+    bool ambiguous;
+    log_index operation;
+    const char *bucket;                  /* The operation's stream, if that is a bucket. */
+    log_index later;                     /* The last later operation on that bucket. */
+    const struct state_watcher *watcher; /* For the operation's entry. */
+    struct text cluster_id;              /* If it is not empty, the backup must have this one. */
+    struct progress progress;
+};
+
+static const char *time_text(const struct replay *p, int64_t ns)
 {
-    struct writer w = {0};
-    json_out_time(&(struct json_out){.w = &w}, NULL, ns);
-    const char *text = arena_string(a, text_trim(writer_all(&w), "\""));
-    writer_free(&w);
-    return text;
-}
-
-/* ---- spans ---- */
-
-/* Returns the time up to which the series of file `i` has every change. */
-static int64_t series_end_ns(const struct log_archive *a, size_t i)
-{
-    struct archived last = {0};
-    for (size_t k = log_archive_series_end(a, i); k > i && last.kind == 0; k--) {
-        if (log_archive_last(a, k - 1, &last) != 0) last = (struct archived){0};
-    }
-    return last.time_ns;
-}
-
-/* Loads the next backup that the archive continues, from names->at[*at] on. */
-static bool next_backup(const struct log_archive *a,
-                        const struct backup_names *names,
-                        size_t *at,
-                        struct backup_list *out)
-{
-    while (*at < names->count) {
-        if (backup_folder_load(a->folder, names->at[(*at)++], out) == 0 &&
-            log_archive_continuing(a, out) != a->count)
-            return true;
-    }
-    return false;
-}
-
-void follow_replay_print_spans(struct log_archive *a, FILE *to)
-{
-    struct backup_names names = {0};
-    struct backup_list list;
-    size_t printed = 0; /* The end of the last series that was printed. */
-    (void)log_archive_check_files(a);
-    if (backup_folder_names(a->folder, &names) != 0) return;
-    for (size_t at = 0; next_backup(a, &names, &at, &list);) {
-        size_t first = log_archive_continuing(a, &list);
-        int64_t end_ns = first < printed ? 0 : series_end_ns(a, first);
-        if (end_ns <= list.time_ns) continue;
-        (void)fprintf(to, "Any time from %s to %s can be restored\n",
-                      follow_replay_time(&a->folder->arena, list.time_ns + 1),
-                      follow_replay_time(&a->folder->arena, end_ns));
-        printed = log_archive_series_end(a, first);
-    }
-    if (printed == 0)
-        (void)fprintf(to, "No time can be restored before `gannet backup --follow` has made a "
-                          "backup in this folder\n");
-}
-
-static int refuse_time(struct log_archive *a, const char *why, const char *until)
-{
-    int rc = backup_fail(E_INVAL, "the time %s %s", until, why);
-    follow_replay_print_spans(a, stderr);
-    return rc;
-}
-
-/* Loads the newest backup from before the time that the archive continues, unless the user has
- * named one that is loaded already. */
-static bool choose_backup(const struct log_archive *a, int64_t until_ns, struct backup_list *out)
-{
-    struct backup_names names = {0};
-    struct backup_list list;
-    bool found = false;
-    if (out->name != NULL)
-        return out->time_ns < until_ns && log_archive_continuing(a, out) != a->count;
-    if (backup_folder_names(a->folder, &names) != 0) return false;
-    for (size_t at = 0; next_backup(a, &names, &at, &list);) {
-        if (list.time_ns >= until_ns) continue;
-        *out = list;
-        found = true;
-    }
-    return found;
-}
-
-/* The tool also follows a cluster that was formed again on empty disks. The latest state is then
- * that one's, although the user probably wants the lost cluster's. */
-static int
-check_latest(const struct log_archive *a, const struct backup_list *chosen, size_t streams)
-{
-    struct backup_names names = {0};
-    struct backup_list list;
-    const char *other = NULL;
-    int rc = backup_folder_names(a->folder, &names);
-    for (size_t at = 0; next_backup(a, &names, &at, &list);) {
-        if (!text_equal(list.contents.cluster_id, chosen->contents.cluster_id)) other = list.name;
-    }
-    if (other == NULL) return rc;
-    return backup_fail(streams == 0 ? E_INVAL : 0,
-                       "the folder has followed several clusters%s. For the last state of the one "
-                       "before, add --name %s",
-                       streams == 0 ? ", and the latest has no streams" : "", other);
+    return typed_time_text(&p->r->folder->arena, ns);
 }
 
 /* ---- replaying ---- */
 
-struct replay {
-    struct log_archive *archive;
-    struct backup_view *view; /* NULL: the files are only read. */
-    const struct backup_list *list;
-    int64_t until_ns;
-    log_index index;              /* The last entry that was read. */
-    int64_t complete_ns;          /* Every change up to this time is applied. */
-    bool covered;                 /* A mark or an entry of the time or later was read. */
-    bool reached;                 /* Such an entry was read. */
-    char path[BACKUP_PATH_BYTES]; /* The file that was read last. */
-    struct progress progress;
-};
-
-static int take_record(struct replay *r, struct record_file *file, struct archived *record)
+static int apply_record(struct replay *p, struct record_file *file, struct archived *record)
 {
-    bool entry = record->kind != ARCHIVED_MARK;
-    if (record->index > r->index + entry) return E_CORRUPT;
-    if (record->index == r->list->index && record->term != r->list->term) return E_FOREIGN;
-    if (record->index < r->index + entry) return 0; /* The backup or the file before has it. */
-    /* After a slow commit, or from a node that lags, earlier entries follow a mark. */
-    r->covered |= record->time_ns >= r->until_ns;
-    r->reached = entry && record->time_ns >= r->until_ns;
-    if (r->reached) return 0;
-    if (entry && r->view != NULL) {
-        int rc = log_record_file_unseal(file, &r->archive->keyring.keys, record);
-        struct slice payload =
-            slice_part(file->bytes, (size_t)((const uint8_t *)record->payload.at - file->bytes.at),
-                       record->payload.bytes);
-        if (rc == 0)
-            backup_view_apply(r->view, (struct store_at){record->index, record->term}, payload);
-        slice_release(&payload);
-        if (rc != 0) return rc;
-    }
-    r->index = record->index;
-    if (record->time_ns > r->complete_ns) r->complete_ns = record->time_ns;
+    struct backup_view *v = p->r->view;
+    if (record->index == p->r->list->index && record->term != p->r->list->term) return E_FOREIGN;
+    if (record->kind == ARCHIVED_MARK || record->index != state_at(v->state).index + 1) return 0;
+    int rc = log_record_file_unseal(file, &p->archive.keyring.keys, record);
+    if (rc != 0) return rc;
+    struct slice payload =
+        slice_part(file->bytes, (size_t)((const uint8_t *)record->payload.at - file->bytes.at),
+                   record->payload.bytes);
+    if (p->watcher != NULL && record->index == p->operation) v->watcher = *p->watcher;
+    backup_view_apply(v, (struct store_at){record->index, record->term}, payload);
+    v->watcher = (struct state_watcher){0};
+    slice_release(&payload);
     return 0;
 }
 
-/* Returns E_NOTFOUND or E_AGAIN at the file's end, as log_record_file_next does. */
-static int replay_file(struct replay *r, const struct archive_file *name)
+static bool reached(const struct replay *p)
 {
-    struct record_file file;
-    struct archived record;
-    log_archive_path(r->archive, name, LOG_ARCHIVE_ENTRIES, r->path);
-    int rc = log_record_file_open(&file, r->path);
-    while (rc == 0 && !r->reached && (rc = log_record_file_next(&file, &record)) == 0) {
-        progress_add(&r->progress, file.bytes.bytes);
-        rc = take_record(r, &file, &record);
-    }
-    log_record_file_close(&file);
-    return rc;
+    return state_at(p->r->view->state).index >= p->index;
 }
 
-static int replay_series(struct replay *r)
+static int replay_files(struct replay *p, size_t first)
 {
-    const struct log_archive *a = r->archive;
-    size_t first = log_archive_continuing(a, r->list);
-    size_t end = log_archive_series_end(a, first);
+    char path[BACKUP_PATH_BYTES] = "";
     int rc = 0;
-    r->index = r->list->index;
-    r->complete_ns = r->list->time_ns;
-    r->progress = progress_start(r->view != NULL ? "Replaying the log" : "Reading the log");
-    for (size_t i = first; i < end; i++) {
-        uint64_t bytes = 0;
-        log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, r->path);
-        if (file_size(a->folder->env, r->path, &bytes) == 0) r->progress.total += bytes;
+    for (size_t i = first; i < p->run->end && !reached(p); i++) {
+        struct record_file file;
+        struct archived record;
+        log_archive_path(&p->archive, &p->archive.files[i], LOG_ARCHIVE_ENTRIES, path);
+        rc = log_record_file_open(&file, path);
+        while (rc == 0 && !reached(p) && (rc = log_record_file_next(&file, &record)) == 0) {
+            progress_add(&p->progress, file.bytes.bytes);
+            rc = apply_record(p, &file, &record);
+        }
+        log_record_file_close(&file);
+        if (rc == E_KEY || rc == E_FOREIGN || rc == E_IO) break;
     }
-    for (size_t i = first; i < end && !r->reached && rc != E_IO; i++) {
-        if (a->files[i].after > r->index) rc = E_CORRUPT;
-        if (a->files[i].after > r->index || rc == E_KEY || rc == E_FOREIGN) break;
-        rc = replay_file(r, &a->files[i]);
-    }
-    if (rc == E_KEY) return backup_fail(rc, "%s needs another key", r->path);
-    if (r->covered || rc == E_NOTFOUND) return 0;
-    if (rc == E_IO)
-        return backup_fail(rc, "cannot read %s: %s. The archive was read up to %s", r->path,
-                           err_text(rc), follow_replay_time(&a->folder->arena, r->complete_ns));
+    if (reached(p)) return 0;
+    if (rc == E_KEY) return backup_fail(rc, "%s needs another key", path);
     if (rc == E_FOREIGN)
-        return backup_fail(rc, "%s does not continue backup %s", r->path, r->list->name);
-    /* The last record of the newest file may be being written. */
-    return backup_fail(
-        rc == E_AGAIN ? 0 : E_CORRUPT, "%s %s. The archive is whole up to %s", r->path,
-        rc == E_AGAIN ? "is cut short" : "is damaged, or the file after it is missing",
-        follow_replay_time(&a->folder->arena, r->complete_ns));
+        return backup_fail(rc, "%s does not continue backup %s", path, p->r->list->name);
+    return backup_fail(rc == E_IO ? rc : E_CORRUPT, "cannot read %s: %s", path, err_text(rc));
 }
 
-static int rebuild(struct replay *r, const char *until, bool *damaged)
+static int replay_from(struct replay *p, const struct backup_list *list)
 {
-    struct log_archive *a = r->archive;
-    bool latest = r->until_ns == INT64_MAX;
-    node_id cluster = a->files[log_archive_continuing(a, r->list)].cluster;
-    int rc = log_archive_unlock(a, false);
-    if (rc == 0 && backup_folder_check(a->folder, r->list) != 0)
-        return backup_fail(E_CORRUPT,
-                           "to replay the log from an older backup, give it with --name");
-    if (rc == 0) rc = backup_view_open_copy(r->view, a->folder, r->list);
+    struct follow_replay *r = p->r;
+    const struct log_archive *a = &p->archive;
+    size_t first = log_archive_continuing(a, list);
+    char path[BACKUP_PATH_BYTES];
+    *r->list = *list;
+    p->progress = progress_start("Replaying the log");
+    for (size_t i = first; i < p->run->end && a->files[i].after < p->index; i++) {
+        uint64_t bytes = 0;
+        log_archive_path(a, &a->files[i], LOG_ARCHIVE_ENTRIES, path);
+        if (file_size(r->folder->env, path, &bytes) == 0) p->progress.total += bytes;
+    }
+    backup_view_close(r->view);
+    int rc = backup_folder_check(r->folder, list);
+    if (rc == 0) rc = backup_view_open_copy(r->view, r->folder, list, p->progress.total);
     if (rc != 0) return rc;
-    if (state_origin_incarnation(r->view->state, cluster) == 0)
+    if (state_origin_incarnation(r->view->state, a->files[first].cluster) == 0)
         return backup_fail(E_FOREIGN, "backup %s is of another cluster than the archive",
-                           r->list->name);
-    rc = replay_series(r);
-    *damaged = latest && rc == E_CORRUPT;
-    if (rc != 0 && !*damaged) return rc;
-    if (!latest && !r->covered) return refuse_time(a, "is not in the archive", until);
-    backup_view_settle(r->view);
-    printf("Replayed the log from backup %s up to %s\n", r->list->name,
-           follow_replay_time(&a->folder->arena, latest ? r->complete_ns : r->until_ns));
+                           list->name);
+    return replay_files(p, first);
+}
+
+static bool may_start(const struct replay *p,
+                      const struct archive_run *run,
+                      log_index index,
+                      const struct backup_list *list)
+{
+    return archive_survey_continues(&p->survey, run, list) && list->index <= index &&
+           (p->named.name == NULL || strcmp(list->name, p->named.name) == 0) &&
+           (p->cluster_id.bytes == 0 || text_equal(p->cluster_id, list->contents.cluster_id));
+}
+
+/* Starts at the last backup before the restore point, or at an earlier one if that one fails. */
+static int rebuild(struct replay *p)
+{
+    const struct archive_survey *s = &p->survey;
+    bool *tried = arena_alloc(&p->r->folder->arena, s->backup_count + 1);
+    log_index most = p->watcher != NULL ? p->index - 1 : p->index;
+    int rc = 0;
+    do {
+        const struct backup_list *best = NULL;
+        for (size_t i = 0; i < s->backup_count; i++) {
+            const struct backup_list *list = &s->backups[i];
+            if (!tried[i] && may_start(p, p->run, most, list) &&
+                (best == NULL || list->index >= best->index))
+                best = list;
+        }
+        if (best == NULL) return rc != 0 ? rc : E_NOTFOUND;
+        if (rc != 0) (void)backup_fail(0, "trying the older backup %s", best->name);
+        tried[best - s->backups] = true;
+        rc = replay_from(p, best);
+    } while (rc == E_CORRUPT || rc == E_KEY || rc == E_FOREIGN);
+    if (rc != 0 || p->watcher != NULL) return rc;
+    backup_view_settle(p->r->view);
+    if (p->index < p->run->last) p->r->later_ns = p->run->end_ns;
+    printf("Replayed the log from backup %s up to entry %" PRIu64 "\n", p->r->list->name, p->index);
     return 0;
 }
 
-int follow_replay_open(struct backup_view *v,
-                       struct backup_folder *f,
-                       const char *until,
-                       struct backup_list *list,
-                       bool *damaged)
+/* ---- finding the restore point ---- */
+
+/* Notes a restore point that the user may mean, unless no backup leads to it. */
+static void offer(struct replay *p, const struct archive_run *run, log_index index)
 {
-    struct log_archive a;
-    struct replay r = {.archive = &a, .view = v, .list = list, .until_ns = INT64_MAX};
-    bool named = list->name != NULL;
-    int rc = log_archive_open(&a, f);
-    if (rc != 0) return rc;
-    if (strcmp(until, FOLLOW_REPLAY_LATEST) != 0 &&
-        (!json_in_time(text_of(until), &r.until_ns) || r.until_ns == INT64_MAX)) {
-        rc = refuse_time(&a,
-                         "is unclear. Give a date, a time and a zone, as in "
-                         "2027-01-02T03:04:05Z, or " FOLLOW_REPLAY_LATEST,
-                         until);
-    } else if (!choose_backup(&a, r.until_ns, list)) {
-        rc = refuse_time(
-            &a, named ? "is not in the archive after that backup" : "is not in the archive", until);
-    } else {
-        rc = rebuild(&r, until, damaged);
-        if (rc == 0 && !named && r.until_ns == INT64_MAX) rc = check_latest(&a, list, v->count);
+    bool based = false;
+    for (size_t i = 0; i < p->survey.backup_count; i++) {
+        based |= may_start(p, run, index, &p->survey.backups[i]);
     }
-    log_archive_close(&a);
+    if (!based || index > run->last) return;
+    p->ambiguous |= p->run != NULL && (p->run != run || p->index != index);
+    p->run = run;
+    p->index = index;
+}
+
+static void offer_event(void *ctx, const struct follow_event *event)
+{
+    struct replay *p = ctx;
+    const struct archive_run *run = archive_survey_run_of_file(&p->survey, event->file);
+    bool meant =
+        p->operation != 0 ? event->index == p->operation : event->time_ns == p->survey.wanted_ns;
+    if (meant && event->index <= run->last) offer(p, run, event->index - 1);
+    if (meant && text_starts(text_of(event->stream), TEXT("stream KV_"))) p->bucket = event->stream;
+    if (run == p->run && event->index > p->operation && p->bucket != NULL &&
+        text_same_string(event->stream, p->bucket))
+        p->later = event->index;
+}
+
+/* A listed time means its entry, whatever the clock did before or afterwards. */
+static void look_up_time(struct replay *p)
+{
+    const struct archive_survey *s = &p->survey;
+    int unreadable = follow_events_each(&p->archive, offer_event, p);
+    (void)unreadable; /* The entries' own times remain. */
+    for (size_t i = 0; p->run == NULL && i < s->run_count; i++) {
+        if (s->runs[i].end_ns == s->wanted_ns) offer(p, &s->runs[i], s->runs[i].last);
+    }
+    for (int witnessed = 1; p->run == NULL && witnessed >= 0; witnessed--) {
+        for (const struct archive_crossing *c = s->crossings; c < s->crossings + s->crossing_count;
+             c++) {
+            if (c->witnessed == witnessed) offer(p, &s->runs[c->run], c->index);
+        }
+    }
+}
+
+/* Prints what the archive has instead. Damage may be the reason, and then decides the error. */
+static int refuse(struct replay *p, const char *what, const char *why)
+{
+    const struct archive_survey *s = &p->survey;
+    int rc = backup_fail(E_INVAL, "%s %s", what, why);
+    bool spans = false;
+    (void)log_archive_check_files(&p->archive);
+    for (size_t i = 0; i < s->run_count; i++) {
+        const struct archive_run *run = &s->runs[i];
+        int failed = archive_survey_report(s, run);
+        if (failed != 0 && s->wanted_ns > run->end_ns) rc = failed;
+        spans |= archive_survey_print_span(s, run, archive_survey_start(s, run), stderr);
+    }
+    if (!spans)
+        (void)backup_fail(0, "only `gannet backup --follow` makes an archive of all changes");
     return rc;
 }
 
-int follow_replay_verify(struct backup_folder *f, const struct backup_list *list)
+static int rebuild_or_refuse(struct replay *p, const char *what)
+{
+    const struct archive_survey *s = &p->survey;
+    if (p->run == NULL)
+        return refuse(p, what,
+                      p->named.name != NULL ? "is not in the archive after that backup"
+                                            : "is not in the archive");
+    if (!p->ambiguous) return rebuild(p);
+    if (s->wanted_ns == 0)
+        return backup_fail(
+            E_INVAL,
+            "%s is in the logs of several clusters. Give a backup from before it with --name",
+            what);
+    for (size_t i = 0; i < s->crossing_count; i++) {
+        (void)backup_fail(0, "it may mean --until %" PRIu64, s->crossings[i].index + 1);
+    }
+    return backup_fail(E_INVAL,
+                       "%s is ambiguous: the cluster's clock showed it more than once. Give the "
+                       "number of an entry",
+                       what);
+}
+
+static int open_time(struct replay *p, const char *until)
+{
+    struct backup_folder *f = p->r->folder;
+    const char *what = arena_print(&f->arena, "the time %s", until);
+    int64_t ns = 0;
+    const char *why = typed_time_read(until, env_wall_ns(f->env), &ns);
+    if (why == NULL) printf("Restoring the state just before %s\n", time_text(p, ns));
+    if (why == NULL) p->survey.wanted_ns = ns > 0 ? ns : 1;
+    int rc = archive_survey_run(&p->survey);
+    if (rc != 0) return rc;
+    if (why != NULL) return refuse(p, what, why);
+    look_up_time(p);
+    return rebuild_or_refuse(p, what);
+}
+
+static int open_entry(struct replay *p, log_index index)
+{
+    int rc = archive_survey_run(&p->survey);
+    for (size_t i = 0; i < p->survey.run_count; i++) {
+        offer(p, &p->survey.runs[i], index - 1);
+    }
+    return rc != 0
+               ? rc
+               : rebuild_or_refuse(p, arena_print(&p->r->folder->arena, "entry %" PRIu64, index));
+}
+
+/* ---- the latest state ---- */
+
+/* Opens the last state of the backup's cluster. The backup may be newer than the archive. */
+static int open_end(struct replay *p, const struct backup_list *list)
+{
+    struct follow_replay *r = p->r;
+    p->run = archive_survey_run_of_file(&p->survey, log_archive_continuing(&p->archive, list));
+    p->cluster_id = list->contents.cluster_id;
+    int rc = p->run != NULL ? archive_survey_report(&p->survey, p->run) : 0;
+    r->damaged = rc == E_CORRUPT;
+    if (rc != 0 && !r->damaged) return rc;
+    if (p->run != NULL && archive_survey_continues(&p->survey, p->run, list)) {
+        p->index = p->run->last;
+        rc = rebuild(p);
+        if (rc != E_FOREIGN) return rc;
+    }
+    *r->list = *list;
+    backup_view_close(r->view);
+    rc = backup_folder_check(r->folder, list);
+    return rc == 0 ? backup_view_open(r->view, r->folder, list) : rc;
+}
+
+/* Returns the newest backup of a cluster whose last backup is older than backups[*at]. */
+static const struct backup_list *earlier_cluster(const struct archive_survey *s, size_t *at)
+{
+    while (*at != 0) {
+        const struct backup_list *list = &s->backups[--*at];
+        bool seen = false;
+        for (size_t i = *at + 1; i < s->backup_count; i++) {
+            seen |= text_equal(s->backups[i].contents.cluster_id, list->contents.cluster_id);
+        }
+        if (!seen) return list;
+    }
+    return NULL;
+}
+
+/* The tools also back up a cluster that was formed again on empty disks. */
+static int open_latest(struct replay *p)
+{
+    struct follow_replay *r = p->r;
+    int rc = archive_survey_run(&p->survey);
+    if (rc != 0 || p->named.name != NULL) return rc != 0 ? rc : open_end(p, &p->named);
+    size_t at = p->survey.backup_count;
+    r->earlier = earlier_cluster(&p->survey, &at);
+    /* It names the reason if the newest backup is absent or cannot be read. */
+    bool skipped = backup_folder_load(r->folder, NULL, r->list) != 0;
+    if (r->earlier == NULL) return E_NOTFOUND;
+    for (;;) {
+        const struct backup_list *list = r->earlier;
+        r->earlier = earlier_cluster(&p->survey, &at);
+        rc = open_end(p, list);
+        r->damaged |= skipped;
+        if (rc != 0 || r->view->count != 0 || r->earlier == NULL) break;
+        printf("The cluster of backup %s has no streams, so the one before it is restored\n",
+               list->name);
+    }
+    if (rc == 0 && r->earlier != NULL)
+        (void)backup_fail(
+            0,
+            "the folder has several clusters. For the last state of the one before, add --name %s",
+            r->earlier->name);
+    return rc;
+}
+
+/* ---- the interface ---- */
+
+bool follow_replay_number(const char *text, log_index *out)
+{
+    return text_to_u64(text_of(text + (text[0] == '#')), out) && *out != 0;
+}
+
+static int begin(struct replay *p, struct follow_replay *r)
+{
+    *p = (struct replay){.r = r, .named = *r->list, .survey.archive = &p->archive};
+    int rc = log_archive_open(&p->archive, r->folder);
+    return rc == 0 && p->archive.count != 0 ? log_archive_unlock(&p->archive, false) : rc;
+}
+
+int follow_replay_until(struct follow_replay *r, const char *until)
+{
+    struct replay p;
+    log_index index = 0;
+    int rc = begin(&p, r);
+    if (rc == 0 && strcmp(until, FOLLOW_REPLAY_LATEST) == 0) {
+        rc = open_latest(&p);
+    } else if (rc == 0) {
+        rc = follow_replay_number(until, &index) ? open_entry(&p, index) : open_time(&p, until);
+    }
+    log_archive_close(&p.archive);
+    return rc;
+}
+
+int follow_replay_operation(struct follow_replay *r,
+                            log_index index,
+                            const struct state_watcher *watcher)
+{
+    struct replay p;
+    int rc = begin(&p, r);
+    p.operation = index;
+    p.watcher = watcher;
+    if (rc == 0) rc = archive_survey_run(&p.survey);
+    int unreadable = rc == 0 ? follow_events_each(&p.archive, offer_event, &p) : 0;
+    const char *what = arena_print(&r->folder->arena, "a delete or purge #%" PRIu64, index);
+    p.index = index;
+    if (p.later != 0)
+        printf("#%" PRIu64 " has removed later keys of %s. To get those too, undo it first: a key "
+                           "that is back stays as it is\n",
+               p.later, p.bucket);
+    if (rc == 0) rc = rebuild_or_refuse(&p, what);
+    log_archive_close(&p.archive);
+    return rc == E_INVAL && unreadable != 0 ? unreadable : rc;
+}
+
+void follow_replay_find_later(struct follow_replay *r)
 {
     struct log_archive a;
-    struct replay r = {.archive = &a, .list = list, .until_ns = INT64_MAX};
-    int rc = log_archive_open(&a, f);
-    if (rc == 0 && log_archive_continuing(&a, list) != a.count) rc = replay_series(&r);
-    return rc == 0 ? log_archive_check_files(&a) : rc;
+    struct archived last = {0};
+    if (log_archive_open(&a, r->folder) != 0) return;
+    size_t first = log_archive_continuing(&a, r->list);
+    for (size_t i = log_archive_series_end(&a, first); i > first && last.kind == 0; i--) {
+        if (log_archive_last(&a, i - 1, &last) != 0) last = (struct archived){0};
+    }
+    if (last.index > r->list->index) r->later_ns = last.time_ns;
 }

@@ -1,23 +1,31 @@
-/* follow_replay.h - rebuilds the state of an instant: it applies the archived entries to a scratch
- * copy of a backup, with the server's own code. Every call that fails has printed the reason. */
+/* follow_replay.h - finds a restore point, and rebuilds its state: it applies the archived entries
+ * to a scratch copy of a backup, with the server's own code. Every call that fails has printed the
+ * reason. */
 #pragma once
 
 #include "cmd/tool/backup/backup_view.h"
-#include "cmd/tool/backup/log_archive.h"
 
 #define FOLLOW_REPLAY_LATEST "latest"
 
-/* Returns the time in RFC 3339, with all its digits. */
-const char *follow_replay_time(struct arena *a, int64_t ns);
-/* Prints the spans of time that can be restored. */
-void follow_replay_print_spans(struct log_archive *a, FILE *to);
-/* Opens a view of the state just before the time, which is in RFC 3339 or FOLLOW_REPLAY_LATEST. It
- * begins with the backup in *list, or loads one into a zeroed *list. For the latest state, damage
- * sets *damaged and ends the replay. The view must be closed even if this fails. */
-NODISCARD int follow_replay_open(struct backup_view *v,
-                                 struct backup_folder *f,
-                                 const char *until,
-                                 struct backup_list *list,
-                                 bool *damaged);
-/* Reads the archive's files that continue the backup. Errors: E_CORRUPT. */
-NODISCARD int follow_replay_verify(struct backup_folder *f, const struct backup_list *list);
+struct follow_replay {
+    struct backup_folder *folder;
+    struct backup_view *view; /* It must be closed even after a failure. */
+    struct backup_list
+        *list; /* The backup that the user has named, or zeroed; then the one used. */
+    /* Results. */
+    bool damaged;                      /* The latest state ends at damage. */
+    const struct backup_list *earlier; /* The latest state is not that of this older cluster. */
+    int64_t later_ns;                  /* The archive has more entries, up to this time; or 0. */
+};
+
+/* Reads the number of an entry, with or without a # before it. */
+bool follow_replay_number(const char *text, log_index *out);
+/* Opens the state just before a time (typed_time.h) or an entry. FOLLOW_REPLAY_LATEST is the last
+ * state of the newest cluster that has streams; it needs no archive. */
+NODISCARD int follow_replay_until(struct follow_replay *r, const char *until);
+/* Replays up to a listed delete or purge. The watcher sees that entry alone. */
+NODISCARD int follow_replay_operation(struct follow_replay *r,
+                                      log_index index,
+                                      const struct state_watcher *watcher);
+/* Sets r->later_ns for a restore of r->list alone. */
+void follow_replay_find_later(struct follow_replay *r);

@@ -10,6 +10,7 @@
 #include "store/base/err.h"
 #include "store/base/file.h"
 
+#define END_SUFFIX ".end"
 #define NAME_FORMAT "%s-%016" PRIx64 "-%020" PRIu64
 
 static bool parse_name(const char *name, struct archive_file *out)
@@ -121,6 +122,42 @@ int log_archive_check_files(const struct log_archive *a)
     return rc;
 }
 
+log_index log_archive_end_of(const struct log_archive *a, const struct backup_list *list)
+{
+    char digits[24];
+    log_index end = 0;
+    const char *path = arena_print(&a->folder->arena, "%s/%s" END_SUFFIX, a->dir, list->name);
+    ptrdiff_t bytes = is_missing(path) ? 0 : file_read_external(path, digits, sizeof digits);
+    return bytes > 0 && text_to_u64((struct text){digits, (size_t)bytes}, &end) ? end : UINT64_MAX;
+}
+
+int log_archive_end_at(const struct log_archive *a,
+                       const struct backup_list *kept,
+                       const struct backup_list *deleted)
+{
+    struct arena *arena = &a->folder->arena;
+    size_t first = log_archive_continuing(a, kept);
+    size_t later = log_archive_continuing(a, deleted);
+    if (later < first || later >= log_archive_series_end(a, first) ||
+        deleted->index < kept->index || log_archive_end_of(a, kept) <= deleted->index)
+        return 0;
+    const char *name = arena_print(arena, "%s" END_SUFFIX, kept->name);
+    int rc = file_replace(a->folder->env, a->dir, name, "end.part",
+                          text_of(arena_print(arena, "%" PRIu64, deleted->index)));
+    return rc == 0 ? 0 : backup_fail(rc, "cannot write %s/%s: %s", a->dir, name, err_text(rc));
+}
+
+static void delete_unused_ends(const struct log_archive *a)
+{
+    struct backup_folder *f = a->folder;
+    struct backup_names names = {0};
+    if (backup_folder_list(f, a->dir, END_SUFFIX, &names) != 0) return;
+    for (size_t i = 0; i < names.count; i++) {
+        if (is_missing(arena_print(&f->arena, "%s/%s" BACKUP_SUFFIX, f->dir, names.at[i])))
+            (void)unlink(arena_print(&f->arena, "%s/%s" END_SUFFIX, a->dir, names.at[i]));
+    }
+}
+
 static int delete_file(const struct log_archive *a, size_t i)
 {
     char path[BACKUP_PATH_BYTES];
@@ -146,10 +183,12 @@ int log_archive_prune(struct backup_folder *f)
         struct backup_list list;
         rc = backup_folder_load(f, names.at[i], &list);
         size_t first = rc == 0 ? log_archive_continuing(&a, &list) : a.count;
-        for (size_t end = log_archive_series_end(&a, first); first < end; first++) {
-            needed[first] = true;
+        log_index last = rc == 0 ? log_archive_end_of(&a, &list) : 0;
+        for (size_t k = first, end = log_archive_series_end(&a, first); k < end; k++) {
+            needed[k] |= k == first || a.files[k].after < last;
         }
     }
+    delete_unused_ends(&a);
     for (size_t i = 0; rc == 0 && i < a.count; i++) {
         /* The newest series may still wait for its first backup. */
         if (log_archive_series_end(&a, i) == a.count && !needed[a.count - 1]) break;

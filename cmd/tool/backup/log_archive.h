@@ -2,6 +2,7 @@
  *
  *   SERIES-CLUSTER-INDEX.entries  a mark at that index, then later entries and marks
  *   SERIES-CLUSTER-INDEX.events   the names, deletes and purges of streams among those entries
+ *   BACKUP.end                    a log index: that backup needs no later entries
  *   keys                          the archive's own data keys, if it is encrypted (keyring.h)
  *
  * A series is an unbroken run of entries. Its name is the time at which it began, in the form of a
@@ -50,5 +51,12 @@ size_t log_archive_continuing(const struct log_archive *a, const struct backup_l
 NODISCARD int log_archive_last(const struct log_archive *a, size_t i, struct archived *last);
 /* Names each file of entries that is missing beside its events. Errors: E_CORRUPT. */
 int log_archive_check_files(const struct log_archive *a);
+/* Returns the last entry that the archive keeps for the backup; UINT64_MAX if it keeps all. */
+log_index log_archive_end_of(const struct log_archive *a, const struct backup_list *list);
+/* Call it for a backup that stays while a later one is deleted. Otherwise the older backup would
+ * keep the log of all later ones. */
+NODISCARD int log_archive_end_at(const struct log_archive *a,
+                                 const struct backup_list *kept,
+                                 const struct backup_list *deleted);
 /* Deletes the files that continue no backup. */
 NODISCARD int log_archive_prune(struct backup_folder *f);

@@ -12,13 +12,13 @@
 #include "broker/auth/backup_right.h"
 #include "cluster/recovery/manifest.h"
 #include "cmd/node/node_backup.h"
+#include "cmd/tool/backup/archive_report.h"
 #include "cmd/tool/backup/backup_history.h"
 #include "cmd/tool/backup/backup_stopped.h"
 #include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/backup_trial.h"
-#include "cmd/tool/backup/follow_events.h"
 #include "cmd/tool/backup/follow_log.h"
-#include "cmd/tool/backup/follow_replay.h"
+#include "cmd/tool/backup/log_archive.h"
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/tool_client.h"
 #include "store/base/duration.h"
@@ -327,7 +327,8 @@ static int verify(struct job *j)
     int rc = backup_folder_load(&j->folder, j->name, &j->list);
     if (rc == 0) rc = backup_folder_check(&j->folder, &j->list);
     if (rc == 0) rc = try_restore(j);
-    if (rc == 0) rc = follow_replay_verify(&j->folder, &j->list);
+    backup_view_close(&j->view);
+    if (rc == 0) rc = archive_report_verify(&j->folder, &j->list, j->name != NULL);
     if (rc == 0)
         printf("Backup %s is intact: log index %" PRIu64 "\n", j->list.name, j->list.index);
     return rc;
@@ -335,15 +336,8 @@ static int verify(struct job *j)
 
 static int list(struct job *j)
 {
-    struct log_archive archive;
     int listed = backup_history_print(&j->folder);
-    int rc = log_archive_open(&archive, &j->folder);
-    if (rc == 0 && archive.count != 0) {
-        printf("\n");
-        follow_replay_print_spans(&archive, stdout);
-        rc = follow_events_print(&archive);
-    }
-    log_archive_close(&archive);
+    int rc = archive_report_list(&j->folder);
     return listed != 0 ? listed : rc;
 }
 
@@ -383,7 +377,7 @@ static bool read_words(struct job *j, int argc, char **argv)
          .text = backs_up ? &j->store : NULL},
         {"--before", "INDEX", "with --store, leave out this log entry and all later ones",
          .number = backs_up ? &j->before : NULL, .least = 1, .most = UINT64_MAX},
-        {"--name", "NAME", "verify this backup, not the newest",
+        {"--name", "NAME", "verify only this backup, and the log after it",
          .text = j->action == ACTION_VERIFY ? &j->name : NULL},
         {"--key-file", "FILE", COMMAND_LINE_KEY_HELP, .text = &j->key_file},
         {"--", .login = backs_up ? &j->login : NULL},

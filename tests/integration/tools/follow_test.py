@@ -1,13 +1,11 @@
 """`gannet backup --follow`, and `gannet restore --until`."""
 
 import contextlib
-import datetime
 import errno
 import os
 import random
 import re
 import shutil
-import subprocess
 import time
 from pathlib import Path
 
@@ -19,52 +17,17 @@ import injection
 import natsraw
 import planted
 from backups import login, picture, tool, url
+from following import Follower
 from servers import eventually
 
 SECRET = "a body that no file of the backup folder may show"
 
 
-class Follower:
-    """Runs the tool on one folder, and restores from it."""
-
-    def __init__(self, env):
-        self.env, self.process, self.key = env, None, ()
-        self.folder = Path(env.folder) / "backup"
-        self.log = Path(env.folder) / "follow.log"
-
-    def start(self, nodes, *words):
-        command = [self.env.binary, "backup", "--follow", "--dir", self.folder, *self.key, *words]
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen([*command, "--server", ",".join(map(url, nodes))], stdout=log, stderr=log)
-
-    def stop(self):
-        self.process.terminate()
-        assert self.process.wait(30) == 0, self.log.read_text()
-
-    def listing(self):
-        command = [self.env.binary, "backup", "list", "--dir", self.folder, *self.key]
-        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
-
-    def moment(self):
-        """Returns the present time, once the archive has reached it."""
-        eventually(lambda: "Any time" in self.listing(), 60, "the first backup", every=0.2)
-        now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-        eventually(lambda: max(re.findall(r" to (\S+)", self.listing()), default="") > now, 60, every=0.2)
-        return now
-
-    def restore(self, node, *words, status=0):
-        where = ("--dir", str(self.folder), "--server", url(node), *self.key)
-        return tool(self.env, "restore", *where, *words, status=status)
-
-
 @pytest.fixture
 def follower(env):
     env.only_gannet()
-    running = Follower(env)
-    yield running
-    with contextlib.suppress(AttributeError):
-        running.process.terminate()
-        running.process.wait(30)
+    with Follower(env) as running:
+        yield running
 
 
 def state(client, name):
@@ -391,9 +354,11 @@ def test_a_lost_cluster_comes_back_after_the_tool_has_followed_its_empty_success
     node.wipe()
     client = login(node.start())
     eventually(lambda: "is kept because it is of another cluster" in follower.log.read_text(), 60)
-    said = follower.restore(node, "--until", "latest", status=1)
-    follower.restore(node, "--until", "latest", "--name", re.search(r"add --name (\S+)", said)[1])
+    assert "the one before it is restored" in follower.restore(node, "--until", "latest")
     assert picture(client) == before
+    follower.moment()  # The latest state is now the target's own, as after an interrupted restore.
+    said = follower.restore(node, "--until", "latest", "--resume", status=1)
+    follower.restore(node, "--until", "latest", "--resume", "--name", re.search(r"add --name (\S+)", said)[1])
 
 
 def test_writes_that_the_cluster_has_lost_outlive_its_next_backup(env, follower):
@@ -434,8 +399,7 @@ def test_the_log_is_replayed_from_an_older_backup_if_the_newest_is_damaged(env, 
     client.js_pub("orders.1", b"later")
     words = ("--until", follower.moment(), "--stream", "ORDERS", "--as", "OLD")
     (set(follower.folder.glob("files/*")) - files).pop().unlink()
-    assert "give it with --name" in follower.restore(node, *words, status=75)
-    follower.restore(node, *words, "--name", first.name)
+    assert f"trying the older backup {first.stem}" in follower.restore(node, *words)
     assert backups.messages(client, "OLD") == backups.messages(client, "ORDERS")
 
 

@@ -3,6 +3,9 @@
 {{- if .enabled }}
 {{- $command := list "gannet" "restore" "--dir" "/backup" }}
 {{- with .name }}{{ $command = concat $command (list "--name" .) }}{{ end }}
+{{- /* Up to version 0.4.0, latest needs an archive. */}}
+{{- $old := regexFind `^0\.[1-4]\.` (toString $.Values.image.tag) }}
+{{- with .until | default (ternary "" "latest" (or (not (empty .name)) (not (empty $old)))) }}{{ $command = concat $command (list "--until" .) }}{{ end }}
 {{- range .accounts }}{{ $command = concat $command (list "--account" .) }}{{ end }}
 {{- if .resume }}{{ $command = append $command "--resume" }}{{ end }}
 ---

@@ -1,0 +1,41 @@
+/* undo_lost.h - finds the messages that an operation removes, while the stream still has them.
+ *
+ *   in an object store  each object that loses its description or a chunk, as one group
+ *   in a bucket         each key that loses its last message, with its history
+ *   elsewhere           each message
+ *
+ * The same operation always gives the same messages in the same order. */
+#pragma once
+
+#include "store/base/arena.h"
+#include "store/state/state.h"
+#include "store/state/stream/backup.h"
+
+struct undo_object {
+    struct text name;
+    struct text chunks; /* The subject of its data. */
+    bool deleted;
+};
+
+/* Decodes the description of an object. Returns false for any other message. */
+bool undo_lost_read_object(struct arena *a,
+                           struct text subject,
+                           struct text body,
+                           struct undo_object *out);
+
+struct undo_lost {
+    struct stream *stream;
+    const struct state_removal *removal;
+    uint64_t id;
+    int64_t live_created_ns; /* Identifies the stream that gets the messages. */
+    /* Gets each message. An error ends the search. */
+    int (*take)(struct undo_lost *u, const struct backup_lost *lost);
+    /* Results. */
+    uint64_t messages, groups;
+    const char *unit; /* What the groups are: "objects", "keys" or "messages". */
+};
+
+/* Returns false for a rollup that deletes no object: it is an ordinary write. */
+bool undo_lost_is_loss(struct stream *s, const struct state_removal *removal);
+/* Errors: E_CORRUPT, or that of `take`. */
+NODISCARD int undo_lost_each(struct undo_lost *u);
