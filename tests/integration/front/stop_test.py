@@ -175,3 +175,23 @@ def test_clients_that_the_hubs_limit_pauses_hold_up_no_other_client(make_hub):
     for _ in range(3):
         quiet.js_pub("s.b", timeout=WAIT_S)
     assert stored(hub.nodes[0]) < 4000 and held() > 4 << 20
+
+
+@pytest.mark.parametrize("first", ["front", "node"])
+def test_a_front_and_its_node_that_stop_at_once_answer_every_request(make_hub, first):
+    hub = make_hub(3, LIMITED.format("max_msgs_per_second: 5"), "free")
+    front = hub.front(login="link:p@")
+    node = hub.nodes.named(fronts.wait_served(front))
+    eventually(lambda: len(fronts.session_of(front)["links"]) == 3, WAIT_S, "a link to each node")
+    client = front.client()
+    early = client.sub("_INBOX.client.*")
+    client.send(b"".join(b"PUB $KV.S.k _INBOX.client.%d 0\r\n\r\n" % n for n in range(500)))
+    client.flush()
+    for server in (front, node) if first == "front" else (node, front):
+        server.send_signal(signal.SIGTERM)
+    front.stop()
+    node.stop()
+    with pytest.raises(natsraw.Closed):
+        client.wait(lambda: False, WAIT_S, "the end of the connection")
+    late = answers_at(front.start())[1].take(500 - len(early.msgs), WAIT_S)
+    assert [answer.json()["seq"] for answer in (*early.msgs, *late)] == list(range(1, 501))
