@@ -51,6 +51,10 @@ LIMITS = {
         (LIMITS_H, "LIMIT_SESSION_OWN_BYTES", "unconfirmed results of each session"),
         (LIMITS_H, "LIMIT_SESSION_SHARED_BYTES", "further such results of all sessions of an account"),
         (LIMITS_H, "LIMIT_SESSION_BYTES", "the most that one session takes of those"),
+        (LIMITS_H, "LIMIT_SESSION_CONSUMERS", "consumers that one absent front keeps from expiring"),
+        (LIMITS_H, "LIMIT_PARKED", "answers that stopped fronts have left with the cluster"),
+        (LIMITS_H, "LIMIT_PARKED_BYTES", "the size of those answers"),
+        (LIMITS_H, "LIMIT_PARKED_S", "seconds for which such an answer waits for its client"),
     ),
     "Streams and consumers": (
         (LIMITS_H, "LIMIT_SOURCING_CONSUMERS", "copies in other domains that read one stream"),
