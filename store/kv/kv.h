@@ -112,3 +112,21 @@ kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct kv 
  * the caller makes sure that no server has it open. */
 NODISCARD int
 kv_rocks_open_read_only(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out);
+
+/* ---- for rocks_rewind.h: these open a database although tables are missing ---- */
+
+struct kv_table {
+    enum kv_family family;
+    const char *name;
+    uint64_t bytes;
+};
+/* Lists the tables that the manifest names. Changes no file, and logs nothing. */
+int kv_rocks_tables(struct env *env,
+                    const char *dir,
+                    void (*each)(void *ctx, const struct kv_table *table),
+                    void *ctx);
+/* Takes the chosen tables of KV_DATA out of the database. */
+NODISCARD int kv_rocks_drop_tables(struct env *env,
+                                   const char *dir,
+                                   bool (*chosen)(void *ctx, const char *name),
+                                   void *ctx);

@@ -19,6 +19,7 @@
 #include "store/kv/rocks_cipher.h"
 #include "store/kv/rocks_error.h"
 #include "store/kv/rocks_files.h"
+#include "store/kv/rocks_kept.h"
 #include "store/kv/rocks_reads.h"
 
 #define LOG_LEVEL_ERROR 3   /* rocksdb::InfoLogLevel */
@@ -33,6 +34,7 @@ struct rocks {
     struct rocks_cipher *cipher; /* NULL: the store has no keys. */
     char *dir;
     bool fresh; /* The folder held no database, so one may be created. */
+    bool keeps; /* It is open for writing, so rocks_kept.h applies. */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family[KV_FAMILIES];
     rocksdb_options_t *options[KV_FAMILIES];
@@ -245,6 +247,20 @@ static void wait_for_earlier_flush(struct rocks *r, enum kv_family family)
         nanosleep(&pause, NULL);
 }
 
+static const char *name_at(const rocksdb_livefiles_t *list, int i)
+{
+    return rocksdb_livefiles_name(list, i) + 1; /* It begins with a slash. */
+}
+
+static void list_state(void *ctx, struct names *out)
+{
+    const rocksdb_livefiles_t *list = rocksdb_livefiles(self(ctx)->db);
+    for (int i = 0; i < rocksdb_livefiles_count(list); i++) {
+        if (file_at(list, i).family == KV_STATE) names_add(out, name_at(list, i));
+    }
+    rocksdb_livefiles_destroy(list);
+}
+
 static int rocks_flush(struct kv *kv, enum kv_family family, bool wait)
 {
     struct rocks *r = self(kv);
@@ -254,6 +270,7 @@ static int rocks_flush(struct kv *kv, enum kv_family family, bool wait)
     rocksdb_flushoptions_set_wait(options, wait);
     rocksdb_flush_cf(r->db, options, r->family[family], &error);
     rocksdb_flushoptions_destroy(options);
+    if (family == KV_STATE && error == NULL) rocks_kept_update(r->env, r->dir, list_state, kv);
     return take_write_error(r, error, "flush");
 }
 
@@ -405,6 +422,7 @@ static void rocks_compact(struct kv *kv, struct text first, struct text last)
     rocksdb_compact_range_cf_opt(r->db, r->family[KV_STATE], options, first.at, first.bytes,
                                  last.at, last.bytes);
     rocksdb_compactoptions_destroy(options);
+    rocks_kept_drop(r->env, r->dir);
 }
 
 static void rocks_compact_cancel(struct kv *kv)
@@ -444,6 +462,7 @@ static void rocks_close(struct kv *kv)
         if (r->family[f] != NULL) rocksdb_column_family_handle_destroy(r->family[f]);
     }
     if (r->db != NULL) rocksdb_close(r->db);
+    if (r->keeps) rocks_kept_drop(r->env, r->dir);
     for (enum kv_family f = KV_DATA; f < KV_FAMILIES; f++) {
         rocksdb_options_destroy(r->options[f]);
         rocksdb_readoptions_destroy(r->get_options[f]);
@@ -594,9 +613,12 @@ static void start_background_threads(void)
     if (pthread_create(&starter, NULL, start_pools, NULL) == 0) pthread_join(starter, NULL);
 }
 
+enum { OPEN_READ_ONLY = 1, OPEN_TORN = 2 };
+
 static int
-rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, bool read_only, struct kv **out)
+rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, int flags, struct kv **out)
 {
+    bool read_only = (flags & OPEN_READ_ONLY) != 0;
     bool fresh = false;
     int rc = rocks_error_check_folder(dir, &fresh);
     if (rc != 0) return rc;
@@ -613,13 +635,19 @@ rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, bool read_onl
     rocksdb_lru_cache_options_destroy(cache);
     if (!read_only) start_background_threads();
     options_fill(r);
+    if (flags & OPEN_TORN) rocksdb_options_set_paranoid_checks(r->options[KV_DATA], 0);
     char *error = open_once(r, dir, read_only);
     if (must_read_again(r, &error)) error = open_once(r, dir, read_only);
     if (error != NULL) {
-        rc = take_error(r, error, "open");
+        bool silent = flags == (OPEN_READ_ONLY | OPEN_TORN);
+        rc = silent ? rocks_error_code(dir, error) : take_error(r, error, "open");
+        if (silent) rocksdb_free(error);
         rocks_close(&r->kv);
         return rc;
     }
+    r->keeps = !read_only;
+    if (r->keeps) rocks_kept_drop(env, dir); /* A crash may have interrupted an erase. */
+    if (r->keeps) rocks_kept_update(env, dir, list_state, &r->kv);
     *out = &r->kv;
     return 0;
 }
@@ -627,10 +655,42 @@ rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, bool read_onl
 int kv_rocks_open(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
 {
     int rc = env->ops->mkdir(env, dir);
-    return rc != 0 ? rc : rocks_open(env, dir, cache_bytes, false, out);
+    return rc != 0 ? rc : rocks_open(env, dir, cache_bytes, 0, out);
 }
 
 int kv_rocks_open_read_only(struct env *env, const char *dir, uint64_t cache_bytes, struct kv **out)
 {
-    return rocks_open(env, dir, cache_bytes, true, out);
+    return rocks_open(env, dir, cache_bytes, OPEN_READ_ONLY, out);
+}
+
+int kv_rocks_tables(struct env *env, const char *dir, void (*each)(void *ctx, const struct kv_table *table), void *ctx)
+{
+    struct kv *kv = NULL;
+    int rc = rocks_open(env, dir, 0, OPEN_READ_ONLY | OPEN_TORN, &kv);
+    if (rc != 0) return rc;
+    const rocksdb_livefiles_t *list = rocksdb_livefiles(self(kv)->db);
+    for (int i = 0; i < rocksdb_livefiles_count(list); i++)
+        each(ctx, &(struct kv_table){file_at(list, i).family, name_at(list, i), rocksdb_livefiles_size(list, i)});
+    rocksdb_livefiles_destroy(list);
+    rocks_close(kv);
+    return 0;
+}
+
+int kv_rocks_drop_tables(struct env *env, const char *dir, bool (*chosen)(void *ctx, const char *name), void *ctx)
+{
+    const struct timespec pause = {.tv_nsec = (long)NS_PER_MS};
+    struct kv *kv = NULL;
+    int rc = rocks_open(env, dir, 0, OPEN_TORN, &kv);
+    if (rc != 0) return rc;
+    /* A new table can be deleted only after it has moved to the last level. */
+    while (figure(self(kv), KV_DATA, "rocksdb.compaction-pending") + figure(self(kv), KV_DATA, "rocksdb.num-running-compactions") != 0 &&
+           figure(self(kv), KV_DATA, "rocksdb.background-errors") == 0)
+        nanosleep(&pause, NULL);
+    const rocksdb_livefiles_t *list = rocksdb_livefiles(self(kv)->db);
+    for (int i = 0; rc == 0 && i < rocksdb_livefiles_count(list); i++) {
+        if (chosen(ctx, name_at(list, i))) rc = rocks_delete_files(kv, file_at(list, i).first, file_at(list, i).last);
+    }
+    rocksdb_livefiles_destroy(list);
+    rocks_close(kv);
+    return rc;
 }
