@@ -365,6 +365,11 @@ void broker_apart(struct broker *b, bool apart)
     b->cut_off.apart = apart;
 }
 
+void broker_unfit(struct broker *b)
+{
+    cut_off_unfit(&b->cut_off);
+}
+
 void broker_behind(struct broker *b, bool behind)
 {
     cut_off_behind(&b->cut_off, behind);

@@ -41,6 +41,8 @@ void broker_disk_space(struct broker *b, bool full, uint64_t free_bytes);
 void broker_apart(struct broker *b, bool apart);
 /* The others serve, and this node lacks much of what they have; or not any more. */
 void broker_behind(struct broker *b, bool behind);
+/* Disconnects all clients for good, because this node's state is wrong. */
+void broker_unfit(struct broker *b);
 void broker_leadership(struct broker *b, node_id leader, bool self);
 /* As leader: batches on their way into the log; then, before an entry is made of them (group.h). */
 void broker_gathered(struct broker *b, struct text commands, bool calm);

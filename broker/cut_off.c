@@ -85,6 +85,12 @@ void cut_off_behind(struct cut_off *c, bool behind)
     c->behind = behind;
 }
 
+void cut_off_unfit(struct cut_off *c)
+{
+    cut_off_stop(c);
+    send_away(c, "This node's state differs from the majority's");
+}
+
 bool cut_off_alone(const struct cut_off *c)
 {
     return c->group != NULL && c->cluster != NULL && !majority_in_reach(c, c->cluster);

@@ -30,5 +30,7 @@ struct cut_off {
 void cut_off_start(struct cut_off *c);
 void cut_off_stop(struct cut_off *c);
 void cut_off_behind(struct cut_off *c, bool behind);
+/* Sends the clients away at once, and admits none again. */
+void cut_off_unfit(struct cut_off *c);
 /* No majority of the nodes is in reach: it may be elsewhere. */
 bool cut_off_alone(const struct cut_off *c);

@@ -555,7 +555,7 @@ static void say_alone(size_t lost, size_t voters, bool member, char *out, size_t
                  "%zu of %zu voters came back without their data, so there is no majority. Bring "
                  "their disks back. If those are lost: stop this node, run `gannet salvage --store "
                  "DIR --yes-i-lost-a-majority` and start it; the others then join it. If several "
-                 "nodes log this, choose the one whose log ends latest",
+                 "nodes log this, choose the one that `gannet doctor` names",
                  lost, voters);
     else
         snprintf(out, bytes,

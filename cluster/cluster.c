@@ -72,7 +72,7 @@ static void on_bye(struct link *l, const struct frame *f)
     if (h.kind != HELLO_BYE && !outdated) return;
     bool believed = outdated && greeter_is_trusted(l) && !l->peer->pub.bystander;
     peer_drop(l->peer, h.reason, h.reason == REASON_STOPPING);
-    if (believed && c->o.on_left != NULL) c->o.on_left(c->o.ctx, NULL);
+    if (believed && c->o.on_other_history != NULL) c->o.on_other_history(c->o.ctx, NULL);
 }
 
 static void on_info(struct cluster *c, struct peer *p, struct slice body)
@@ -176,7 +176,11 @@ struct hello cluster_hello(const struct cluster *c)
         .client_urls = text_of(c->o.client_urls),
         .listen = text_of(c->listen),
     };
-    if (h.epoch > 1 && c->o.describe_epoch != NULL) c->o.describe_epoch(c->o.ctx, &h);
+    if (c->o.describe_history != NULL) c->o.describe_history(c->o.ctx, &h);
+    h.history.process = c->process;
+    h.history.epoch = h.epoch;
+    /* A copy must not slip in while the original restarts. */
+    h.history.copy = c->routes_name_twin && !routes_list_self(c) && !h.history.works;
     return h;
 }
 
@@ -249,6 +253,7 @@ int cluster_open(const struct cluster_options *o, struct cluster **out)
     list_init(&c->routes);
     list_init(&c->watchers);
     c->turn.cb = cluster_turn_end;
+    c->process = env_random(o->env) | 1;
     c->port = o->port;
     c->loopback = address_is_loopback(o->host);
     int rc = o->net->ops->listen(o->net, o->host, &c->port, greeter_accepted, c, &c->listener);
@@ -335,6 +340,12 @@ void cluster_require(struct cluster *c, uint32_t level)
         p->failing = REASON_LEVEL;
         cluster_turn(c);
     }
+}
+
+void cluster_drop(struct cluster *c, struct cluster_peer *peer)
+{
+    CONTAINER_OF(peer, struct peer, pub)->failing = REASON_EPOCH;
+    cluster_turn(c);
 }
 
 void cluster_watch(struct cluster *c, struct cluster_watcher *w)

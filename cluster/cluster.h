@@ -33,6 +33,7 @@ enum frame_type {
     FRAME_DIGEST,    /* cmd/node/digest_watch.c: a node's state at an entry */
     FRAME_REPORT,    /* broker/monitor/reports.c: a node's figures for monitoring */
     FRAME_INVITE,    /* cluster/known_nodes.h: a removed node may rejoin */
+    FRAME_HISTORY,   /* cmd/node/node_history.h: forks and refusals */
     FRAME_TYPES
 };
 enum cluster_lane { CLUSTER_CONTROL, CLUSTER_STREAM, CLUSTER_DATA }; /* as transport_lane */
@@ -48,6 +49,8 @@ struct cluster_peer {
     bool judged;    /* it has said whose data it has: until then nothing is taken that is for members */
     bool apart;     /* that of another cluster (bootstrap.c) */
     uint32_t level; /* the highest feature level that it speaks */
+    log_index log_last; /* The end of its log, as of a second ago; 0: it is empty, or does not say. */
+    log_term log_term;
 };
 struct cluster_route {
     char host[256];
@@ -85,11 +88,11 @@ struct cluster_options {
     /* Grows each time that a cluster is recovered without most of its members (raft/salvage.h); 0: this node
      * has no data. Nodes of two epochs aren't linked. NULL: always 0. */
     uint32_t (*epoch)(void *ctx);
-    /* That peer's cluster was recovered after ours; the texts of its greeting are no longer valid. No peer:
-     * our data is an older copy of what we had, and peers know. May be NULL. */
-    void (*on_left)(void *ctx, const struct hello *peer);
-    /* Sets members, member_count and failover in this node's greeting. May be NULL. */
-    void (*describe_epoch)(void *ctx, struct hello *h);
+    /* A salvage or failover separates this node from the peer; of its greeting's texts only the name is
+     * valid. No peer: our data is an older copy of what we had, and peers know. May be NULL. */
+    void (*on_other_history)(void *ctx, const struct hello *peer);
+    /* Sets members, member_count, failover and history in this node's greeting. May be NULL. */
+    void (*describe_history)(void *ctx, struct hello *h);
     void *ctx;
 };
 NODISCARD int cluster_open(const struct cluster_options *o, struct cluster **out);
@@ -107,6 +110,8 @@ void cluster_set_client_urls(struct cluster *c, const char *client_urls);
 
 /* From now on nodes that don't speak this feature level are refused. */
 void cluster_require(struct cluster *c, uint32_t level);
+/* Closes the links to a peer of another history, at the end of the event-loop iteration. */
+void cluster_drop(struct cluster *c, struct cluster_peer *peer);
 
 /* Hears of peers, after options.on_peer_*. A peer that went down without a sign of death is reported down
  * once more, with dead, when its kernel refuses a dial. Embedded in its owner. */

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "cluster/conflicts.h"
 #include "cluster/handshake.h"
 #include "cluster/link.h"
 #include "store/base/list.h"
@@ -45,6 +46,9 @@ struct cluster {
     struct mono stall_ended; /* End of the last stall of this process that could break links. */
     struct mono refused[HELLO_REASONS]; /* a line was logged */
     unsigned swallowed[HELLO_REASONS];  /* since then */
+    uint64_t process; /* See struct history_facts. */
+    struct conflicts conflicts;
+    bool routes_name_twin; /* A configured route has led to another process of this node's store. */
     bool closing;
     bool urls_changed; /* A greeting in flight may carry outdated client URLs. */
     void (*closed)(void *ctx);

@@ -233,22 +233,42 @@ bool greeter_is_trusted(const struct link *l)
     return l->dialed || c->o.tls != NULL || greeter_hello(c, NULL).password.bytes != 0;
 }
 
+static void greeter_note_conflict(struct link *l, const struct hello *h, enum hello_reason reason)
+{
+    struct cluster *c = l->cluster;
+    bool namesake = text_equal(h->name, text_of(c->o.node_name));
+    bool name_taken = reason == REASON_NAME_TAKEN && h->epoch != 0 && cluster_hello(c).epoch != 0;
+    if (reason == REASON_DIVERGED) conflicts_note(c, h->name, CONFLICT_DIVERGED);
+    if (reason == REASON_TWIN || reason == REASON_ID_TAKEN || name_taken)
+        conflicts_note(c, h->name, CONFLICT_TWIN);
+    if (reason == REASON_TWIN && namesake && l->route != NULL && l->route->kind != ROUTE_LEARNED)
+        c->routes_name_twin = true;
+}
+
 static void greeter_turn_down(struct link *l, const struct hello *h, struct handshake_verdict v)
 {
     struct cluster *c = l->cluster;
     struct hello from = *h; /* The link that holds it may end. */
-    from.failover = h->failover && greeter_is_trusted(l);
+    char name[HANDSHAKE_NAME_BYTES + 1];
+    snprintf(name, sizeof name, "%.*s", (int)h->name.bytes, h->name.at);
+    from.name = text_of(name);
+    from.failover &= greeter_is_trusted(l);
+    for (size_t i = 0; i < from.history.record.count; i++)
+        from.history.record.forks[i].failover &= greeter_is_trusted(l);
     bool fenced = v.fenced && greeter_is_trusted(l);
     if (v.refuse == REASON_SELF && l->route != NULL) routes_self(l->route);
-    /* The older process of a name learns that from our greeting, not from a bare refusal. */
-    bool older = v.refuse == REASON_FENCED && text_equal(h->name, text_of(c->o.node_name));
-    if (!l->dialed && (older || v.refuse == REASON_EPOCH)) greeter_answer(l, h);
+    greeter_note_conflict(l, h, v.refuse);
+    /* The other node must judge these by our greeting, not by a bare refusal. */
+    bool namesake = (v.refuse == REASON_FENCED || v.refuse == REASON_TWIN) &&
+                    text_equal(h->name, text_of(c->o.node_name));
+    bool history = v.refuse == REASON_EPOCH || v.refuse == REASON_DIVERGED;
+    if (!l->dialed && (namesake || history)) greeter_answer(l, h);
     greeter_refuse(l, v.refuse);
     if (fenced && c->o.on_fenced != NULL) c->o.on_fenced(c->o.ctx);
-    if (!v.left || c->o.on_left == NULL) return;
+    if (v.refuse != REASON_EPOCH || c->o.on_other_history == NULL) return;
     /* Just after a start, the group does not know yet which members are remote. */
     known_nodes_update(c->known_nodes, c->group);
-    c->o.on_left(c->o.ctx, &from);
+    c->o.on_other_history(c->o.ctx, &from);
 }
 
 static void greeter_judge(struct link *l, const struct hello *h)
@@ -258,7 +278,11 @@ static void greeter_judge(struct link *l, const struct hello *h)
     struct peer *p = peer_by_name(c, h->name);
     struct handshake_known known = peer_known(p, env_mono(l->env));
     struct handshake_verdict v = {.refuse = greeter_login(l, h, &self)};
-    if (v.refuse == REASON_NONE) v = handshake_judge(&self, &known, h);
+    if (v.refuse == REASON_NONE) {
+        v = handshake_judge(&self, &known, h);
+        bool twin = v.refuse == REASON_CHECKING || v.refuse == REASON_TWIN;
+        if (twin && p != NULL) peer_note_twin(p, env_mono(l->env));
+    }
     if (v.refuse == REASON_NONE && h->level < c->required) v.refuse = REASON_LEVEL;
     if (v.refuse == REASON_NONE && greeter_id_taken(c, p, h)) v.refuse = REASON_ID_TAKEN;
     if (v.refuse != REASON_NONE) {
@@ -273,7 +297,6 @@ static void greeter_judge(struct link *l, const struct hello *h)
         greeter_data(l, p, h);
         return;
     }
-    if (v.replace) peer_drop(p, REASON_REPLACED, true);
     p = peer_greet(c, p, h);
     if (p == NULL) {
         greeter_refuse(l, REASON_NONE);
@@ -324,8 +347,13 @@ static void on_refuse(struct link *l, const struct hello *h)
     if (h->reason == REASON_SELF && l->route != NULL) routes_self(l->route);
     struct cluster *c = l->cluster;
     bool outdated = h->reason == REASON_OUTDATED && greeter_is_trusted(l);
+    if (h->reason == REASON_TWIN || h->reason == REASON_ID_TAKEN) {
+        char where[300];
+        snprintf(where, sizeof where, "at %s", l->remote);
+        if (l->dialed) conflicts_note(c, text_of(where), CONFLICT_IS_TWIN);
+    }
     greeter_end(l, HELLO_BYE, h->reason);
-    if (outdated && c->o.on_left != NULL) c->o.on_left(c->o.ctx, NULL);
+    if (outdated && c->o.on_other_history != NULL) c->o.on_other_history(c->o.ctx, NULL);
 }
 
 void greeter_frame(struct link *l, const struct frame *f)

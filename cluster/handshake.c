@@ -3,9 +3,10 @@
  *   u32 magic | u16 version | u8 kind | u8 reason or link | then, by kind:
  *   greet:  u64 session, id, incarnation, boots | u32 level, epoch | cluster, name, user, password,
  * client_urls, target, listen, each u16 bytes and text | u8 bystander | url_user,
- * url_password | u8 blind | u8 remote | u8 held level | u8 count, and as many u64 members.
+ * url_password | u8 blind | u8 remote | u8 held level | u8 count, and as many u64 members |
+ * u8 failover | a history (raft/history.h).
  * Those from bystander on may be missing: bystander and the URL's credentials came with feature
- * level 4, the members with 6, the others with 5.
+ * level 4, the members with 6, the history with 7, the others with 5.
  *   accept: u64 session
  *
  * What follows in a longer body is ignored: later versions may say more. */
@@ -42,7 +43,8 @@ static void greet_encode(struct writer *w, const struct hello *h)
                                  h->client_urls, h->target, h->listen};
     for (const struct text *t = texts; t < ARRAY_END(texts); t++)
         writer_text16(w, *t);
-    bool newest = h->blind || h->remote || h->held_level != 0 || h->member_count != 0;
+    bool facts = h->history.process != 0;
+    bool newest = h->blind || h->remote || h->held_level != 0 || h->member_count != 0 || facts;
     bool more = h->url_password.bytes != 0 || newest;
     if (h->bystander || more) writer_u8(w, h->bystander);
     if (!more) return;
@@ -52,11 +54,12 @@ static void greet_encode(struct writer *w, const struct hello *h)
     writer_u8(w, h->blind);
     writer_u8(w, h->remote);
     writer_u8(w, h->held_level);
-    if (h->member_count == 0) return;
+    if (h->member_count == 0 && !facts) return;
     writer_u8(w, h->member_count);
     for (size_t i = 0; i < h->member_count; i++)
         writer_u64(w, h->members[i]);
     writer_u8(w, h->failover);
+    if (facts) history_encode(w, &h->history);
 }
 
 void handshake_encode(struct writer *w, const struct hello *h)
@@ -110,7 +113,11 @@ static int greet_decode(struct reader *r, struct hello *out)
         out->members[i] = reader_u64(&rest);
         out->member_count += !rest.bad;
     }
-    out->failover = members != 0 && members == out->member_count && reader_u8(&rest) == 1;
+    if (members != out->member_count) rest.bad = true;
+    out->failover = reader_u8(&rest) == 1 && members != 0 && !rest.bad;
+    history_decode(&rest, &out->history);
+    if (rest.bad) out->history = (struct history_facts){0};
+    out->history.epoch = out->epoch;
     if (out->id == 0 || out->name.bytes == 0 || out->link > HELLO_DATA) return E_MALFORMED;
     return r->bad ? E_MALFORMED : 0;
 }
@@ -143,15 +150,52 @@ static int age_compare(uint64_t incarnation, uint64_t boots, uint64_t than, uint
     return 0;
 }
 
-/* Somebody who has our own name: ourselves, our successor, or the process that we succeed. */
+/* Two copies of one store may have the same start count. */
+static bool is_other_process(const struct hello *h, int age, uint64_t process)
+{
+    return age != 0 || (process != 0 && h->history.process != 0 && h->history.process != process);
+}
+
+/* Somebody who has our own name: ourselves, a copy, our successor, or the node that we succeed. */
 static struct handshake_verdict judge_namesake(const struct hello *self, const struct hello *h)
 {
     int age = age_compare(h->incarnation, h->boots, self->incarnation, self->boots);
-    if (age == 0 && h->id == self->id) return (struct handshake_verdict){.refuse = REASON_SELF};
+    if (h->id == self->id) {
+        bool twin = is_other_process(h, age, self->history.process);
+        return (struct handshake_verdict){.refuse = twin ? REASON_TWIN : REASON_SELF};
+    }
     /* Data doesn't give way to a config that was copied: it may be what the majority depends on. */
-    bool succeeds = h->epoch != 0 || self->epoch == 0;
+    bool succeeds = (h->epoch != 0 || self->epoch == 0) && !self->history.works;
     if (age > 0) return (struct handshake_verdict){.refuse = REASON_NAME_TAKEN, .fenced = succeeds};
     return (struct handshake_verdict){.refuse = REASON_FENCED};
+}
+
+/* A connected node keeps its place. If its machine has failed, its link ends within seconds. */
+static enum hello_reason judge_twin(const struct handshake_known *known, const struct hello *h)
+{
+    int age = age_compare(h->incarnation, h->boots, known->incarnation, known->boots);
+    if (h->history.copy) return REASON_TWIN;
+    if (!known->up || h->id != known->id || !is_other_process(h, age, known->process))
+        return REASON_NONE;
+    return known->outlives ? REASON_TWIN : REASON_CHECKING;
+}
+
+static bool has_member(const struct hello *self, node_id id)
+{
+    for (size_t i = 0; i < self->member_count; i++) {
+        if (self->members[i] == id) return true;
+    }
+    return false;
+}
+
+/* A greeting that crosses a link may be older than what has come over that link. */
+static enum hello_reason
+judge_history(const struct hello *self, const struct handshake_known *known, const struct hello *h)
+{
+    if (history_forked(&self->history, &h->history)) return REASON_EPOCH;
+    bool related = has_member(self, h->id) || has_member(h, self->id);
+    if (known->up || h->link != HELLO_CONTROL || !related) return REASON_NONE;
+    return history_contradicts(&self->history, &h->history) ? REASON_DIVERGED : REASON_NONE;
 }
 
 static struct handshake_verdict judge_known(const struct handshake_known *known,
@@ -159,11 +203,10 @@ static struct handshake_verdict judge_known(const struct handshake_known *known,
 {
     int age = age_compare(h->incarnation, h->boots, known->incarnation, known->boots);
     if (h->id == known->id) {
-        /* With nobody in its place it is no older process, but an older copy of the disk: it has
-         * forgotten what it promised since, so it may not vote. */
-        if (age < 0)
-            return (struct handshake_verdict){.refuse = known->up ? REASON_FENCED : REASON_OUTDATED};
-        return (struct handshake_verdict){.replace = age > 0 && known->up};
+        /* An older copy of the disk has forgotten what it promised since, so it may not vote. One
+         * that follows a leader has been admitted by the others, and is getting all that back. */
+        bool outdated = age < 0 && !h->history.works;
+        return (struct handshake_verdict){.refuse = outdated ? REASON_OUTDATED : REASON_NONE};
     }
     /* Two disks, one name. Whoever is here stays: the other may be a copy of its configuration. */
     if (known->up) return (struct handshake_verdict){.refuse = REASON_NAME_TAKEN};
@@ -186,11 +229,13 @@ struct handshake_verdict handshake_judge(const struct hello *self,
     if (text_equal(h->name, self->name)) return judge_namesake(self, h);
     if (h->target.bytes != 0 && !text_equal(h->target, self->name))
         return (struct handshake_verdict){.refuse = REASON_OTHER_NODE};
-    if (h->epoch != 0 && self->epoch != 0 && h->epoch != self->epoch)
-        return (struct handshake_verdict){.refuse = REASON_EPOCH, .left = h->epoch > self->epoch};
+    enum hello_reason refuse = judge_twin(known, h);
+    if (refuse == REASON_NONE) refuse = judge_history(self, known, h);
+    if (refuse != REASON_NONE) return (struct handshake_verdict){.refuse = refuse};
     if (known->id == 0) return (struct handshake_verdict){0};
     struct handshake_verdict verdict = judge_known(known, h);
-    /* The refused node gives up its store. If this node has no data, that may be the only copy. */
-    if (verdict.refuse == REASON_OUTDATED && self->epoch == 0) verdict.refuse = REASON_NONE;
+    /* The refused node gives up its store. If this node has less, that may be the only copy. */
+    bool has_less = self->epoch == 0 || self->history.last < h->history.witness.index;
+    if (verdict.refuse == REASON_OUTDATED && has_less) verdict.refuse = REASON_NONE;
     return verdict;
 }

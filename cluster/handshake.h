@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "raft/history.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
 #include "store/base/writer.h"
@@ -43,8 +44,10 @@ enum hello_link { HELLO_CONTROL, HELLO_DATA };
     X(LEVEL, "its version is older than what this cluster has stored: upgrade it")                 \
     X(EPOCH, "the data of one was recovered without the other")                                    \
     X(OUTDATED, "its data is older than what it had: was its store put back from a copy?")         \
-    X(CHECKING, "the password is being checked; the next attempt gets the result")                 \
-    X(RELOADED, "a reload changed the cluster's credentials or permissions")
+    X(CHECKING, "the node is being checked; the next attempt gets the result")                     \
+    X(RELOADED, "a reload changed the cluster's credentials or permissions")                       \
+    X(TWIN, "another process runs on a copy of the same store")                                    \
+    X(DIVERGED, "the two nodes have committed different entries")
 
 enum hello_reason {
 #define HELLO_REASON_ROW(name, text) REASON_##name,
@@ -74,11 +77,12 @@ struct hello {
     bool blind;
     bool remote; /* The node is at a second site. */
     uint8_t held_level; /* Its max_feature_level; 0: none. */
-    /* The members of its cluster, after a failover or a salvage. By them a node of the earlier
-     * epoch recognizes its own cluster, although the sender has joined since. */
+    /* The members of its cluster. By them a node of an earlier epoch recognizes its own cluster,
+     * although the sender has joined since. */
     node_id members[HANDSHAKE_MEMBERS_MAX];
     uint8_t member_count;
     bool failover; /* A failover began its epoch. Sent only with members. */
+    struct history_facts history; /* Its `epoch` is set also if the sender's version has no such facts. */
 };
 
 void handshake_encode(struct writer *w, const struct hello *h);
@@ -92,11 +96,11 @@ struct handshake_known {
     uint64_t incarnation, boots;
     bool up;
     uint64_t gone_ns; /* since it was up; when not up. UINT64_MAX: it fences nobody */
+    uint64_t process; /* See struct history_facts. */
+    bool outlives;    /* It has been heard well after another process of its store first greeted. */
 };
 struct handshake_verdict {
     enum hello_reason refuse; /* REASON_NONE: welcome */
-    bool replace; /* the process we hold links to is older: they are to be dropped first */
-    bool left;    /* the peer's cluster was recovered, maybe without us */
     bool fenced;  /* the greeting comes from our own successor: we are the old process */
 };
 /* Judges a peer's greeting; self holds what we would say. */

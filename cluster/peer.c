@@ -34,7 +34,10 @@ static bool peer_linked(const struct peer *p)
 struct handshake_known peer_known(const struct peer *p, struct mono now)
 {
     if (p == NULL) return (struct handshake_known){0};
+    bool twin = peer_linked(p) && p->twin_first.ns != 0 && now.ns - p->twin_last.ns < PEER_TWIN_NS;
     return (struct handshake_known){
+        .process = p->process,
+        .outlives = twin && p->links[HELLO_CONTROL]->heard.ns > p->twin_first.ns + LINK_PING_NS,
         .id = p->pub.id,
         .incarnation = p->incarnation,
         .boots = p->boots,
@@ -42,6 +45,12 @@ struct handshake_known peer_known(const struct peer *p, struct mono now)
         /* Behind a bystander comes the disk of before, whose JetStream is on again. */
         .gone_ns = p->was_up && !p->pub.bystander ? now.ns - p->gone.ns : UINT64_MAX,
     };
+}
+
+void peer_note_twin(struct peer *p, struct mono now)
+{
+    if (p->twin_first.ns == 0 || now.ns - p->twin_last.ns >= PEER_TWIN_NS) p->twin_first = now;
+    p->twin_last = now;
 }
 
 void peer_set_urls(struct peer *p, struct text urls)
@@ -96,6 +105,9 @@ struct peer *peer_greet(struct cluster *c, struct peer *p, const struct hello *h
     p->pub.level = h->level;
     p->incarnation = h->incarnation;
     p->boots = h->boots;
+    p->process = h->history.process;
+    p->pub.log_last = h->history.last;
+    p->pub.log_term = h->history.last_term;
     /* A dial that crossed the link may carry older URLs than those that came over the link.
      * Version 0.1.0 doesn't send them again on a new link. */
     if (!peer_linked(p) || h->level <= LEVEL_OLDEST_RELEASE) peer_set_urls(p, h->client_urls);
@@ -132,6 +144,7 @@ static void peer_up(struct peer *p)
     p->pub.judged = p->pub.bystander || p->cluster->bootstrap == NULL; /* else by its first view */
     p->interest_sent = p->interest_applied = p->first_bytes = 0;
     p->dead_told = false;
+    conflicts_end(p->cluster, p->pub.name);
     LOG(INF, "Cluster link to %s (%s) is up", p->pub.name, p->links[HELLO_CONTROL]->remote);
     cluster_turn(p->cluster);
     gossip_up(p);
@@ -188,6 +201,7 @@ void peer_drop(struct peer *p, enum hello_reason reason, bool dead)
     p->pub.up = p->pub.judged = p->pub.apart = p->resume = false;
     p->failing = REASON_NONE;
     p->session = 0;
+    p->twin_first.ns = 0;
     for (size_t i = 0; i < ARRAY_COUNT(p->links); i++) {
         struct link *l = p->links[i];
         p->links[i] = NULL;

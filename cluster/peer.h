@@ -14,6 +14,7 @@
 #define PEER_COUNT_MAX 64 /* far above LIMIT_VOTERS; behind it old names are forgotten */
 #define PEER_PAIR_NS (2 * NS_PER_S)     /* from the control link to the data link */
 #define PEER_YOUNG_NS (500 * NS_PER_MS) /* dials that crossed end sooner; see peer_offer */
+#define PEER_TWIN_NS (15 * NS_PER_S)    /* A process that still runs has dialled again by then. */
 /* Bytes waiting in one lane. A forwarded largest message must fit; more means that the peer doesn't
  * read, and dropping its links costs less than this node's memory. */
 #define PEER_QUEUED_MAX MIB(128)
@@ -22,7 +23,9 @@ struct peer {
     struct cluster_peer pub; /* first */
     struct list_node node;   /* in cluster->peers */
     struct cluster *cluster;
-    uint64_t incarnation, boots, session;
+    uint64_t incarnation, boots, process, session;
+    /* The first and the last greeting of another process of its store, during this link. */
+    struct mono twin_first, twin_last;
     struct link *links[2]; /* enum hello_link; open ones */
     struct route *route;   /* The route that dialled the control link, if this node did. */
     unsigned data_tries;   /* Dials of the data link by that route. */
@@ -40,6 +43,8 @@ struct peer {
 struct peer *peer_by_name(struct cluster *c, struct text name);
 struct peer *peer_by_id(struct cluster *c, node_id id);
 struct handshake_known peer_known(const struct peer *p, struct mono now);
+/* Notes that another process of the connected peer's store has greeted. */
+void peer_note_twin(struct peer *p, struct mono now);
 /* After a greeting that was welcome: makes or renews the record. NULL: too many nodes are here. */
 struct peer *peer_greet(struct cluster *c, struct peer *p, const struct hello *h);
 /* Its node has another name now: the record, without links, stands for nobody. */

@@ -393,7 +393,7 @@ static bool store_in_use(const struct program *p)
     if (!p->options.broker.jetstream) return false;
     (void)snprintf(dir, sizeof dir, "%s/jetstream", p->options.store_dir);
     (void)p->env->ops->mkdir(p->env, dir); /* node_open reports a failure. */
-    if (store_lock_take(dir)) return false;
+    if (store_lock_take(dir, STORE_LOCK_WRITE)) return false;
     LOG_CODE(ERR, LOG_START,
              "The store in %s is in use by another process. Stop that process, or choose another "
              "store_dir",

@@ -9,6 +9,7 @@
 #include "raft/group.h"
 #include "raft/guard.h"
 #include "raft/handover.h"
+#include "raft/history_file.h"
 #include "raft/io.h"
 #include "raft/libraft/core_peek.h"
 #include "raft/libraft/handles.h"
@@ -94,6 +95,7 @@ struct group {
     struct pace pace;
     struct pieces pieces;
     struct election election;
+    struct history_file history;
     struct stats_histogram commit_times, apply_times; /* See group_times. */
     struct list peers;
     log_term durable_term; /* where the store stands */

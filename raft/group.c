@@ -230,7 +230,7 @@ static void tick(struct env_timer *t)
     guard_stall(g, late_ns);
     guard_cand_tick(g);
     election_tick(g);
-    bool quiet = g->membership.removed != 0 && !core_peek_leads(g->raft);
+    bool quiet = (g->membership.removed != 0 || g->history.rival.waits) && !core_peek_leads(g->raft);
     if (!quiet) io_tick(g);
     group_after(g);
     guard_contact_send(g);
@@ -355,7 +355,8 @@ int group_open(const struct group_options *o, struct group **out)
     env_timer_init(g->env, &g->tick, tick);
     g->turn.cb = turn;
     defaults(g);
-    int rc = open_log(g);
+    int rc = history_file_load(g->env, g->o.dir, &g->history);
+    if (rc == 0) rc = open_log(g);
     if (rc != 0) {
         group_close(g);
         return rc;
@@ -423,7 +424,7 @@ int group_start(struct group *g, node_id self)
     g->started = true;
     catchup_adopt(g);
     int rc = g->o.adopt == NULL ? 0 : log_fits(g);
-    if (rc == 0 && g->o.failover_epoch != 0) rc = salvage_once(g->log, self, g->o.failover_epoch);
+    if (rc == 0 && g->o.failover_epoch != 0) rc = salvage_once(g, g->o.failover_epoch);
     if (rc != 0) return rc;
     first_entry(g);
     for (log_index i = g->pump.index + 1; i <= log_last(g->log); i++) {

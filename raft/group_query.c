@@ -3,7 +3,6 @@
 
 #include "raft/core.h"
 #include "raft/group_log.h"
-#include "raft/salvage.h"
 
 bool group_leader_seen(const struct group *g)
 {
@@ -14,7 +13,7 @@ uint32_t group_epoch(const struct group *g)
 {
     log_term term = log_vote(g->log).term, last = log_term_at(g->log, log_last(g->log));
     if (last > term) term = last;
-    return group_is_empty(g) ? 0 : 1 + (uint32_t)(term >> SALVAGE_EPOCH_BITS);
+    return group_is_empty(g) ? 0 : history_epoch_of(term);
 }
 log_index group_applied(const struct group *g)
 {

@@ -6,7 +6,7 @@
 #include "store/base/err.h"
 
 /* Set in every term of an epoch that a failover began. Elections never count this far. */
-#define FAILOVER_BIT ((log_term)1 << (SALVAGE_EPOCH_BITS - 1))
+#define FAILOVER_BIT ((log_term)1 << (HISTORY_EPOCH_BITS - 1))
 
 struct salvage {
     struct env *env;
@@ -73,17 +73,51 @@ int salvage_log(const struct salvage_options *o)
     return rc;
 }
 
-/* Appends the configuration that has only this node, in the first term of a later epoch. */
-static int append_alone(struct log *log, node_id self, log_term term)
+/* Stores the fork, then appends the configuration that has only this node, in the first term of the
+ * fork's epoch. The caller has set node, epoch and failover, and the entry that the log once had. */
+static int fork_log(struct env *env,
+                    const char *dir,
+                    struct log *log,
+                    struct history_file *file,
+                    struct history_fork fork)
 {
     struct conf c;
     int rc = members_in_log(log, log_last(log), &c);
-    const struct members_member *member = rc == 0 ? members_find(&c, self) : NULL;
+    const struct members_member *member = rc == 0 ? members_find(&c, fork.node) : NULL;
     if (member == NULL) return E_NOTFOUND;
-    struct conf next = alone(log_last(log) + 1, self, member->name);
+    fork.id = env_random(env) | 1;
+    fork.kept = log_last(log);
+    if (fork.index <= fork.kept || fork.term < log_term_at(log, fork.kept)) {
+        fork.index = fork.kept;
+        fork.term = log_term_at(log, fork.kept);
+    }
+    history_add_fork(&file->record, fork);
+    file->rival = (struct history_rival){0};
+    rc = history_file_store(env, dir, file);
+    if (rc != 0) return rc;
+    struct conf next = alone(fork.kept + 1, fork.node, member->name);
+    log_term term = (log_term)(fork.epoch - 1) << HISTORY_EPOCH_BITS;
+    if (fork.failover) term |= FAILOVER_BIT;
     if (term > log_vote(log).term) (void)log_vote_store(log, (struct log_vote){.term = term});
     log_append(log, term, LOG_CHANGE, members_encode(&next));
     return 0;
+}
+
+int salvage_fork(const struct salvage_options *o, struct log *log)
+{
+    struct history_file file;
+    struct history_fork fork = {.node = o->self};
+    int rc = history_file_load(o->env, o->dir, &file);
+    if (rc != 0) return rc;
+    if (o->rescued != NULL) {
+        fork.index = o->rescued->seen;
+        fork.term = o->rescued->seen_term;
+    }
+    log_term term = log_vote(log).term, newest = log_term_at(log, log_last(log));
+    if (newest > term) term = newest;
+    if (fork.term > term) term = fork.term;
+    fork.epoch = history_file_next_epoch(&file, history_epoch_of(term));
+    return fork_log(o->env, o->dir, log, &file, fork);
 }
 
 int salvage_majority(const struct salvage_options *o, log_index *last)
@@ -93,19 +127,17 @@ int salvage_majority(const struct salvage_options *o, log_index *last)
     int rc = log_open(&lo, &s.log);
     if (rc != 0) return rc;
     *last = log_last(s.log);
-    log_term term = log_vote(s.log).term, newest = log_term_at(s.log, *last);
-    if (newest > term) term = newest;
-    rc = append_alone(s.log, o->self, ((term >> SALVAGE_EPOCH_BITS) + 1) << SALVAGE_EPOCH_BITS);
+    rc = salvage_fork(o, s.log);
     if (rc == 0) run_until_idle(&s);
     log_close(s.log);
     return rc;
 }
 
-int salvage_once(struct log *log, node_id self, uint32_t epoch)
+int salvage_once(struct group *g, uint32_t epoch)
 {
-    log_term first = (log_term)(epoch - 1) << SALVAGE_EPOCH_BITS;
-    if (log_term_at(log, log_last(log)) >= first) return 0;
-    return append_alone(log, self, first | FAILOVER_BIT);
+    if (history_epoch_of(log_term_at(g->log, log_last(g->log))) >= epoch) return 0;
+    return fork_log(g->env, g->o.dir, g->log, &g->history,
+                    (struct history_fork){.node = g->self, .epoch = epoch, .failover = true});
 }
 
 bool group_epoch_is_failover(const struct group *g)
@@ -115,5 +147,5 @@ bool group_epoch_is_failover(const struct group *g)
 
 bool group_log_in_epoch(const struct group *g)
 {
-    return 1 + (log_term_at(g->log, log_last(g->log)) >> SALVAGE_EPOCH_BITS) == group_epoch(g);
+    return history_epoch_of(log_term_at(g->log, log_last(g->log))) == group_epoch(g);
 }

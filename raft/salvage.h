@@ -18,16 +18,17 @@ struct salvage_options {
  * entries from index + 1 on, and this node is the only member. E_IO, E_FULL, E_TOOBIG. */
 NODISCARD int salvage_log(const struct salvage_options *o);
 
-/* The cluster lost most of its members for good: from the end of its log on this one is the only member,
- * in a later epoch, so that whoever comes back is told (cluster_options.epoch). Only env, dir, identity and
- * self count; *last: the log's end until then. E_NOTFOUND: the node is no member. */
+/* Makes this node the only member from the end of its log on, in a later epoch, and stores the fork
+ * (history.h). Only env, dir, identity and self count, and `rescued` if salvage_log has made the log.
+ * *last: the log's end until then. E_NOTFOUND: the node is no member. */
 NODISCARD int salvage_majority(const struct salvage_options *o, log_index *last);
-/* Does the same for a failover, to an open log and without blocking, unless the log already ends in
- * this epoch (as group_epoch counts) or a later one. E_NOTFOUND: the node is no member. */
-NODISCARD int salvage_once(struct log *log, node_id self, uint32_t epoch);
-/* Returns false while a joining node has only entries, and so members, of an earlier epoch. */
+/* The same for an open log, without waiting for its writes. */
+NODISCARD int salvage_fork(const struct salvage_options *o, struct log *log);
 struct group;
+/* Does the same for a failover, while the group starts, unless its log already ends in this epoch
+ * (as group_epoch counts) or a later one. E_NOTFOUND: the node is no member. */
+NODISCARD int salvage_once(struct group *g, uint32_t epoch);
+/* Returns false while a joining node has only entries, and so members, of an earlier epoch. */
 bool group_log_in_epoch(const struct group *g);
 /* Returns true if a failover began the epoch in which the log ends. */
 bool group_epoch_is_failover(const struct group *g);
-#define SALVAGE_EPOCH_BITS 32 /* epochs are the high half of terms: elections never get there */

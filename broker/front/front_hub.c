@@ -11,6 +11,7 @@
 #include "broker/front/front_hub_impl.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall_guess.h"
+#include "raft/history_file.h"
 #include "store/base/array.h"
 
 /* These count beats rather than time, so that a stall of this node is not blamed on a front. */
@@ -313,7 +314,7 @@ static void send_ready(struct hub_link *h)
     const struct engine *e = h->hub->engine;
     bool upgraded = state_level(e->o.state) >= LEVEL_SESSIONS;
     uint64_t ready[3 + FRONT_ORIGINS + 1] = {upgraded ? e->o.self : 0, state_at(e->o.state).index,
-                                             group_epoch(e->o.group)};
+                                             group_generation(e->o.group)};
     uint64_t *origins = ready + 3;
     size_t count = 0;
     /* Every node keeps the lowest ids, so that two lists of one cluster overlap. */

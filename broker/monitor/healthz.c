@@ -11,6 +11,7 @@
 #include "broker/front/front.h"
 #include "broker/monitor/monitor.h"
 #include "broker/monitor/status/roster.h"
+#include "cluster/conflicts.h"
 
 #define NOT_CURRENT "JetStream is not current with the meta leader"
 #define NO_LEADER "JetStream has not established contact with a meta leader"
@@ -20,7 +21,7 @@
 struct health {
     const char *type; /* of details */
     int status;       /* 200: well */
-    char error[700];
+    char error[CONFLICT_TEXT_BYTES + 100];
 };
 
 /* Records the failure, and returns false. */
@@ -52,7 +53,10 @@ static bool has_leader(const struct monitor *m, struct health *h)
 {
     struct cluster *cluster = m->parts->cluster;
     node_id leader = group_leader(m->parts->group);
-    char why[CLUSTER_HINDRANCE_BYTES];
+    char why[CONFLICT_TEXT_BYTES];
+    size_t at = 0;
+    if (cluster != NULL && leader == 0 && conflicts_next(cluster, &at, why))
+        return unwell(h, 503, "JETSTREAM", NO_LEADER ": %s", why);
     if (cluster != NULL && cluster_hindrance(cluster, leader, why, sizeof why))
         return unwell(h, 503, "JETSTREAM", NO_LEADER ": %s", why);
     return leader != 0 || unwell(h, 503, "JETSTREAM", cluster != NULL ? NO_LEADER : RECOVERING);

@@ -16,7 +16,6 @@
  * every connected peer reports that it has none to give. */
 #define UNOFFERED_NS (60 * NS_PER_S)
 #define STATELESS_NS (5 * NS_PER_S)
-#define AT_WORK_NS (15 * NS_PER_S)
 #define TRIM_NS (600 * NS_PER_S)
 #define START_BYTES MIB(4)
 
@@ -100,7 +99,8 @@ static int read_folder(struct node_life *l)
 
 static int move_aside(struct node_life *l)
 {
-    int rc = quarantine_move(&l->quarantine);
+    struct quarantine *q = &l->quarantine;
+    int rc = q->damage == DAMAGE_REPLACED ? replaced_move(q) : quarantine_move(q);
     if (rc == 0) l->boots = (struct boots){0};
     return rc;
 }
@@ -177,6 +177,7 @@ static int open_or_restore(struct node_life *l, const struct node_life_store *o,
 {
     struct quarantine *q = &l->quarantine;
     int rc = open_once(l, o, state_failed);
+    if (q->emptied && replaced_figures(q).stores != 0) return rc; /* This version has emptied it. */
     while (rc == 0 && q->emptied && l->phase == PHASE_OPENING && o->is_empty(o->ctx)) {
         char name[64];
         bool found = false;
@@ -226,7 +227,6 @@ int node_life_open(struct node_life *l, const char *store_dir, const struct node
 {
     struct quarantine *q = &l->quarantine;
     bool state_failed = false;
-    l->opened = env_mono(l->env);
     quarantine_init(q, l->env, store_dir);
     int rc = read_folder(l);
     if (rc != 0 || follow_removal(l)) return rc;
@@ -357,76 +357,38 @@ void node_life_trim(struct node_life *l)
 
 /* ---- while the node runs ---- */
 
-/* Nodes that a salvage left out meet the salvaged one as soon as they start. */
-static bool at_work(const struct node_life *l, const struct group *g)
+static void check_marked(const struct node_life *l, int rc)
 {
-    struct group_member members[LIMIT_VOTERS * 2];
-    size_t count = group_members(g, members, ARRAY_COUNT(members));
-    for (size_t i = 0; i < count; i++) {
-        /* A node without a vote starts no election, so it still names a leader that is gone. */
-        if (members[i].id == group_leader(g) && members[i].away) return false;
-    }
-    return group_leader(g) != 0 && env_mono(l->env).ns - l->opened.ns >= AT_WORK_NS;
-}
-
-static void give_up_store(struct node_life *l)
-{
-    int rc = quarantine_give_up(&l->quarantine);
     if (rc != 0)
         FATAL(EXIT_DISK,
-              "Cannot quarantine the store in %s: %s. Check the volume, then start the node again",
+              "Cannot set the store in %s aside: %s. Check the volume, then start the node again",
               l->quarantine.dir, err_text(rc));
 }
 
-/* A sole voter is always at work and knows of no copies, but its peers have just proved otherwise.
- */
-static void give_up_leading_alone(struct node_life *l)
+static void replace(struct node_life *l, uint64_t lacking)
 {
-    LOG_CODE(ERR, LOG_ROLLED_BACK,
-             "The store in %s was restored from a time when this node was the only voter, and its "
-             "cluster has moved on. The node quarantines the store and joins as a new member; "
-             "anything that it acknowledged since the restore is only in the quarantined store",
-             l->quarantine.dir);
-    give_up_store(l);
+    check_marked(l, replaced_mark(&l->quarantine, lacking));
     if (l->restart == NULL)
         FATAL(EXIT_FENCED, "The store in %s is outdated. Start the node again", l->quarantine.dir);
     l->restart(l->ctx);
 }
 
-void node_life_left(struct node_life *l, struct group *g, const struct hello *peer)
+void node_life_superseded(struct node_life *l)
 {
-    if (peer == NULL && sole_voter_is_self(g)) {
-        give_up_leading_alone(l);
-        return;
-    }
-    struct group_member members[LIMIT_VOTERS * 2];
-    size_t count = group_members(g, members, ARRAY_COUNT(members));
-    bool known = peer == NULL;
-    bool failover = peer != NULL && peer->failover;
-    for (size_t i = 0; peer != NULL && i < count; i++) {
-        bool shared = members[i].id == peer->id;
-        for (size_t k = 0; k < peer->member_count; k++) {
-            shared = shared || members[i].id == peer->members[k];
-        }
-        known = known || shared;
-        /* A remote node of version 0.3.0 announces neither its members nor its failover. */
-        failover = failover || (shared && members[i].remote && peer->member_count == 0);
-    }
-    if (!known || l->restart == NULL || !(has_copies(l) || failover)) return;
-    /* A failover fences even a main site that works: its clients have moved to the second site. */
-    if (at_work(l, g) && !failover) {
-        if (!l->refusal_logged && peer != NULL)
-            LOG_CODE(ERR, LOG_MEMBER,
-                     "A member was made a cluster of its own by `gannet salvage` while this "
-                     "cluster works, and is refused. Empty its store folder and start it again");
-        l->refusal_logged = true;
-        return;
-    }
-    LOG_CODE(ERR, LOG_MEMBER, "%s. The node quarantines its store and joins as a new member",
-             peer == NULL ? "This node's store was put back from an older copy"
-             : failover   ? "The remote node has taken over the cluster"
-                          : "A peer reports that the cluster was recovered without this node");
-    if (quarantine_give_up(&l->quarantine) == 0) l->restart(l->ctx);
+    LOG_CODE(ERR, LOG_ROLLED_BACK,
+             "The store in %s was restored from a time when this node was the only voter, and its "
+             "cluster has moved on. The node sets the store aside and joins as a new member; "
+             "anything that it acknowledged since the restore is only in that store",
+             l->quarantine.dir);
+    replace(l, REPLACED_UNKNOWN);
+}
+
+void node_life_replace(struct node_life *l, const char *why, uint64_t lacking)
+{
+    if (l->restart == NULL || l->quarantine.damage == DAMAGE_REPLACED) return;
+    if (l->phase == PHASE_AWAITING_PEER) return; /* The store in use is an empty stand-in. */
+    LOG_CODE(ERR, LOG_MEMBER, "%s. The node sets its store aside and joins as a new member", why);
+    replace(l, lacking);
 }
 
 void node_life_delete_unused(struct node_life *l)
@@ -478,7 +440,7 @@ void node_life_give_up(struct node_life *l, struct group *g)
 void node_life_joining(struct node_life *l)
 {
     if (l->phase == PHASE_AWAITING_PEER) {
-        give_up_store(l);
+        check_marked(l, quarantine_give_up(&l->quarantine, NULL));
         l->restart(l->ctx);
         return;
     }
@@ -559,7 +521,7 @@ void node_life_check(struct node_life *l, struct group *g, node_id self, log_ind
 {
     if (l->phase == PHASE_AWAITING_PEER) return;
     if (sole_voter_superseded(g)) {
-        give_up_leading_alone(l);
+        node_life_superseded(l);
         return;
     }
     if (group_removed(g) != 0) {

@@ -11,9 +11,9 @@
  * A state that differs from the majority's counts as corrupt. Thread: loop. */
 #pragma once
 
-#include "cluster/handshake.h"
 #include "cluster/recovery/boots.h"
 #include "cluster/recovery/quarantine.h"
+#include "cluster/recovery/replaced.h"
 #include "raft/group.h"
 #include "store/base/cipher/keyring.h"
 
@@ -31,9 +31,7 @@ struct node_life {
     struct quarantine quarantine;
     struct boots boots;
     bool rejoin; /* The node was removed, and has been invited back. */
-    struct mono opened;
     const char *unfit_reason; /* In PHASE_STATE_UNFIT: the text for the mark. */
-    bool refusal_logged;      /* It has logged that it refuses a salvaged member. */
     unsigned removed_checks;  /* Checks at which the group has reported this node's removal. */
 
     struct env_worker *worker; /* Writes `boots` and deletes quarantined stores. */
@@ -84,10 +82,11 @@ void node_life_unfit(struct node_life *l, struct group *g, const char *reason);
 /* In PHASE_STATE_UNFIT: hands leadership over, or restarts if another node leads. Call it when
  * leadership changes. */
 void node_life_give_up(struct node_life *l, struct group *g);
-/* Quarantines the store and restarts, because `peer` was salvaged without this node
- * (raft/salvage.h) or, if peer is NULL, because peers know of later starts of this store. Except
- * after a failover, a cluster that has worked for a while refuses; a sole voter never does. */
-void node_life_left(struct node_life *l, struct group *g, const struct hello *peer);
+/* Restarts the node, which then keeps its store as a replaced one and joins as a new member. `why`
+ * is logged; for `lacking`, see replaced.h. */
+void node_life_replace(struct node_life *l, const char *why, uint64_t lacking);
+/* The same for a sole voter whose peers know of a later configuration or start (sole_voter.h). */
+void node_life_superseded(struct node_life *l);
 /* Restarts the node, which then deletes its store. The caller has checked that it holds no stream. */
 void node_life_delete_unused(struct node_life *l);
 /* Frees `bytes` for a checkpoint in the background: deletes quarantined stores, then the state that

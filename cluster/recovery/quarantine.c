@@ -17,7 +17,7 @@
 #define DAMAGED "damaged"
 #define EMPTIED "emptied"
 #define REMOVED "removed"
-#define FAILING "failing" /* Earlier versions counted I/O errors in it. */
+#define FAILING "failing" /* A mark that is being written. Earlier versions counted errors in it. */
 #define RESTORING "restoring"
 #define CONFIRMED "confirmed"
 #define ASIDE "damaged-"
@@ -48,7 +48,8 @@ bool quarantine_knows(const char *name)
     const struct text ours =
         TEXT(DAMAGED " " EMPTIED " " REMOVED " " FAILING " " RESTORING " " QUARANTINE_REFILL);
     return keyring_knows(name) || text_has_word(ours, text_of(name)) ||
-           text_starts(text_of(name), TEXT(ASIDE));
+           text_starts(text_of(name), TEXT(ASIDE)) ||
+           text_starts(text_of(name), TEXT(QUARANTINE_REPLACED));
 }
 
 /* ---- marks ---- */
@@ -91,6 +92,7 @@ static enum quarantine_damage damage_of(const char *text)
     if (text_starts(text_of(text), TEXT(QUARANTINE_DIFFERS))) return DAMAGE_DIFFERS;
     if (text_starts(text_of(text), TEXT(QUARANTINE_UNUSED))) return DAMAGE_UNUSED;
     if (text_starts(text_of(text), TEXT(QUARANTINE_REPAIR))) return DAMAGE_REPAIR;
+    if (text_starts(text_of(text), TEXT(QUARANTINE_REPLACED))) return DAMAGE_REPLACED;
     bool failed_call =
         strstr(text, err_text(E_IO)) != NULL || strstr(text, err_text(E_DENIED)) != NULL;
     return failed_call || text_starts(text_of(text), TEXT(QUARANTINE_UNOPENED)) ? DAMAGE_UNPROVEN
@@ -112,6 +114,7 @@ int quarantine_load(struct quarantine *q)
     int rc = read_mark(q, DAMAGED, text, &there);
     if (rc != 0) return rc;
     q->damage = there ? damage_of(text) : DAMAGE_NONE;
+    snprintf(q->replaced, sizeof q->replaced, "%.*s", QUARANTINE_NAME_BYTES - 1, text);
     rc = read_mark(q, REMOVED, text, &there);
     if (rc != 0) return rc;
     q->removal = there ? removal_of(text) : REMOVAL_NONE;
@@ -231,11 +234,13 @@ static bool may_exist(const struct quarantine *q, const char *name)
 }
 
 /* YYYYMMDDThhmmss, in UTC, and a letter when there is one already: ordered as time is. */
-static void aside_name(struct quarantine *q, char *out, size_t bytes)
+void quarantine_new_name(struct quarantine *q, const char *prefix, char out[QUARANTINE_NAME_BYTES])
 {
+    const size_t bytes = QUARANTINE_NAME_BYTES;
     const time_t seconds = env_wall_ns(q->env) / (int64_t)NS_PER_S;
     struct tm parts;
-    size_t used = strftime(out, bytes, ASIDE "%Y%m%dT%H%M%S", gmtime_r(&seconds, &parts));
+    size_t used = (size_t)snprintf(out, bytes, "%s", prefix);
+    used += strftime(out + used, bytes - used, "%Y%m%dT%H%M%S", gmtime_r(&seconds, &parts));
     for (char letter = 'a'; letter <= 'z'; letter++) {
         snprintf(out + used, bytes - used, "%c", letter);
         if (!may_exist(q, out)) return;
@@ -259,8 +264,8 @@ move_entries(struct env *env, const struct names *entries, const char *from, con
 
 static int make_aside(struct quarantine *q, char to[QUARANTINE_PATH_BYTES])
 {
-    char name[64];
-    aside_name(q, name, sizeof name);
+    char name[QUARANTINE_NAME_BYTES];
+    quarantine_new_name(q, ASIDE, name);
     quarantine_path(q->dir, name, to);
     return q->env->ops->mkdir(q->env, to);
 }
@@ -291,27 +296,37 @@ static void note_store_entry(void *ctx, const char *name)
 
 /* `emptied` comes first: half a move must never look like a node that was always empty. `damaged`
  * makes the next start finish the move. */
-int quarantine_give_up(struct quarantine *q)
+int quarantine_give_up(struct quarantine *q, const char *replaced)
 {
+    const char *text = replaced != NULL ? replaced : "The store is to be quarantined.\n";
     int rc = write_mark(q->env, q->dir, EMPTIED, "The store was quarantined.\n");
     if (rc != 0) return rc;
     q->emptied = true;
-    rc = write_mark(q->env, q->dir, DAMAGED, "The store is to be quarantined.\n");
-    if (rc == 0) q->damage = DAMAGE_FOUND;
+    /* A torn mark would make an intact store count as corrupt. */
+    rc = file_replace(q->env, q->dir, DAMAGED, FAILING, text_of(text));
+    if (rc == 0) q->damage = damage_of(text);
+    return rc;
+}
+
+int quarantine_move_to(struct quarantine *q, const char *to)
+{
+    struct names entries = {0};
+    int rc = q->env->ops->dir_list(q->env, q->dir, note_store_entry, &entries);
+    if (rc == 0) rc = move_entries(q->env, &entries, q->dir, to);
+    names_free(&entries);
+    /* A mark that stayed would make a later start move a store that is in use by then. */
+    if (rc == 0) rc = drop_mark(q, DAMAGED);
+    if (rc == 0) quarantine_unmark(q);
     return rc;
 }
 
 int quarantine_move(struct quarantine *q)
 {
-    struct env *env = q->env;
-    struct names entries = {0};
     char to[QUARANTINE_PATH_BYTES];
-    int rc = quarantine_give_up(q);
+    int rc = quarantine_give_up(q, NULL);
     if (rc == 0) rc = make_aside(q, to);
-    if (rc == 0) rc = write_mark(env, to, CONFIRMED, "This store is never put back by itself.\n");
-    if (rc == 0) rc = env->ops->dir_list(env, q->dir, note_store_entry, &entries);
-    if (rc == 0) rc = move_entries(env, &entries, q->dir, to);
-    names_free(&entries);
+    if (rc == 0) rc = write_mark(q->env, to, CONFIRMED, "This store is never put back by itself.\n");
+    if (rc == 0) rc = quarantine_move_to(q, to);
     if (rc != 0) {
         LOG_CODE(
             ERR, LOG_FILE_FAILED,
@@ -319,7 +334,6 @@ int quarantine_move(struct quarantine *q)
             q->dir, err_text(rc));
         return rc;
     }
-    quarantine_unmark(q);
     LOG_CODE(WRN, LOG_STORE_CORRUPT,
              "The unusable store was moved to %s. This node starts empty and joins as a new "
              "member; keep the others running until it is ready",

@@ -10,6 +10,7 @@
  *     refill/           an empty state, while a checkpoint is fetched; or an empty store, while the
  *                       real one is corrupt and no peer has data; or salvage's new log
  *     restoring/        a quarantined store or a salvaged log that is being put in place
+ *     replaced-<time>/  an intact store that gave way to another history (replaced.h)
  *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
  * version moved it there, which did so after mere I/O errors, too
  *
@@ -27,12 +28,14 @@
 
 #define QUARANTINE_DIR_BYTES 1024
 #define QUARANTINE_PATH_BYTES (QUARANTINE_DIR_BYTES + 600)
+#define QUARANTINE_NAME_BYTES 64
 #define QUARANTINE_REFILL "refill"
 
 /* How the text of the mark `damaged` may begin. Any other text names corruption that was found. */
 #define QUARANTINE_DIFFERS "differs"
 #define QUARANTINE_REPAIR "repair blocks"
 #define QUARANTINE_UNUSED "unused"
+#define QUARANTINE_REPLACED "replaced-" /* The text is the name of the folder. */
 #define QUARANTINE_UNOPENED "it can't be opened"
 
 enum quarantine_damage {
@@ -42,6 +45,7 @@ enum quarantine_damage {
     DAMAGE_REPAIR,   /* No peer has a checkpoint: repair the state's blocks before applying. */
     DAMAGE_UNPROVEN, /* Opening failed, or an earlier version met an I/O error: try again. */
     DAMAGE_UNUSED,   /* The store is intact, holds no stream, and is to be deleted. */
+    DAMAGE_REPLACED, /* The store is intact, and is to be moved (replaced.h). */
 };
 
 enum quarantine_removal {
@@ -62,6 +66,7 @@ struct quarantine {
     enum quarantine_damage damage;
     enum quarantine_removal removal;
     bool emptied;
+    char replaced[QUARANTINE_NAME_BYTES]; /* With DAMAGE_REPLACED: the folder's name. */
 };
 
 void quarantine_init(struct quarantine *q, struct env *env, const char *store_dir);
@@ -96,8 +101,13 @@ void quarantine_joined(struct quarantine *q);
 NODISCARD int quarantine_move(struct quarantine *q);
 /* Deletes the whole store, none of which may be open, and then the mark `damaged`. */
 NODISCARD int quarantine_delete_store(struct quarantine *q);
-/* Leaves marks that make the next start call quarantine_move. */
-NODISCARD int quarantine_give_up(struct quarantine *q);
+/* Moves the whole store into the folder `to`, and deletes the mark `damaged`. */
+NODISCARD int quarantine_move_to(struct quarantine *q, const char *to);
+/* Leaves marks that make the next start move the store: to the folder named `replaced` or, if that is
+ * NULL, into quarantine. */
+NODISCARD int quarantine_give_up(struct quarantine *q, const char *replaced);
+/* Writes an unused name for a folder: the prefix and the time. */
+void quarantine_new_name(struct quarantine *q, const char *prefix, char out[QUARANTINE_NAME_BYTES]);
 /* Quarantines one entry of the folder, if it is there. */
 NODISCARD int quarantine_set_aside(struct quarantine *q, const char *name);
 /* Lists the quarantine folders, oldest first. Thread: any. */

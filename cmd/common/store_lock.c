@@ -8,15 +8,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-bool store_lock_take(const char *dir)
-{
-    int fd = openat(AT_FDCWD, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return true;
-    (void)close(fd);
-    return false;
-}
-
-bool store_lock_database_open(const char *dir)
+/* Nodes before version 0.3.0 hold only the lock of RocksDB. */
+static bool database_is_open(const char *dir)
 {
     char path[PATH_MAX];
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -26,4 +19,14 @@ bool store_lock_database_open(const char *dir)
     bool locked = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     (void)close(fd);
     return locked;
+}
+
+bool store_lock_take(const char *dir, enum store_lock_mode mode)
+{
+    if (database_is_open(dir)) return false;
+    int fd = openat(AT_FDCWD, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int how = mode == STORE_LOCK_WRITE ? LOCK_EX : LOCK_SH;
+    if (fd < 0 || flock(fd, how | LOCK_NB) == 0 || errno != EWOULDBLOCK) return true;
+    (void)close(fd);
+    return false;
 }

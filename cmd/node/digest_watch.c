@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "store/base/levels.h"
 #include "store/base/limits.h"
 #include "store/base/logger.h"
 #include "store/base/writer.h"
@@ -23,6 +24,9 @@ struct mark {
 struct digest_watch {
     struct digest_watch_options o;
     struct mark marks[MARKS]; /* by index */
+    struct mark between[DIGEST_WATCH_EVERY]; /* Of the entries between two marks. */
+    uint64_t own[DIGEST_WATCH_EVERY];        /* Of the newest entries, by index. */
+    log_index newest, told;
     bool differs, torn;       /* said once */
 };
 
@@ -54,13 +58,14 @@ static void judge(struct digest_watch *d, const struct mark *m)
     const struct said *own = said_by(m, d->o.self);
     if (own == NULL || d->differs) return;
     size_t count = d->o.members(d->o.ctx, members, ARRAY_COUNT(members)), voters = 0, said = 0;
-    size_t most = 0;
+    size_t most = 0, awaited = 0;
     uint64_t common = 0;
     for (size_t i = 0; i < count; i++) {
         const struct said *s = members[i].voter ? said_by(m, members[i].id) : NULL;
         size_t same = s == NULL ? 0 : agree(m, members, count, s->digest);
         voters += members[i].voter;
         said += s != NULL;
+        awaited += members[i].voter && s == NULL && !members[i].away;
         if (same <= most) continue;
         most = same;
         common = s->digest;
@@ -73,38 +78,60 @@ static void judge(struct digest_watch *d, const struct mark *m)
                  "restarts and fetches theirs; report this as a bug",
                  (unsigned long long)m->index, most, voters);
         d->o.differs(d->o.ctx);
-    } else if (!majority && voters > 1 && most + (voters - said) <= voters / 2 && !d->torn) {
+    } else if (!majority && most < said && most + awaited <= voters / 2 && !d->torn) {
         d->torn = true;
         LOG_CODE(
             ERR, LOG_DIFFERS,
             "At entry %llu the states of the %zu voters differ, and none has a majority. No node "
-            "discards its state; back up every node, then empty the stores that are wrong",
+            "discards its state. Start any voter that is down; otherwise back up every node, then "
+            "empty the stores that are wrong",
             (unsigned long long)m->index, voters);
     }
 }
 
 void digest_watch_heard(struct digest_watch *d, node_id from, log_index index, uint64_t digest)
 {
-    struct mark *m = &d->marks[index / DIGEST_WATCH_EVERY % MARKS];
-    if (index % DIGEST_WATCH_EVERY != 0 || index < m->index) return;
+    struct mark *m = index % DIGEST_WATCH_EVERY == 0 ? &d->marks[index / DIGEST_WATCH_EVERY % MARKS]
+                                                     : &d->between[index % DIGEST_WATCH_EVERY];
+    if (index == 0 || index < m->index) return;
     if (index > m->index) *m = (struct mark){.index = index};
     if (said_by(m, from) != NULL || m->count == ARRAY_COUNT(m->said)) return;
     m->said[m->count++] = (struct said){.id = from, .digest = digest};
     judge(d, m);
 }
 
-void digest_watch_tell(struct digest_watch *d, log_index index, uint64_t digest)
+/* Sends the digests from the newest entry back to `first`, to the peers that speak the level. */
+static void send_back_to(struct digest_watch *d, log_index first, uint32_t level)
 {
     struct cluster_peer *p = NULL;
     while (d->o.cluster != NULL && (p = cluster_partner_next(d->o.cluster, p)) != NULL) {
+        if (p->level < level) continue;
         struct writer w = {0};
         writer_u8(&w, FORMAT);
-        writer_u64(&w, index);
-        writer_u64(&w, digest);
+        writer_u64(&w, d->newest);
+        for (log_index i = d->newest; i >= first; i--)
+            writer_u64(&w, d->own[i % DIGEST_WATCH_EVERY]);
         struct slice part = writer_take(&w);
         cluster_send(d->o.cluster, p->id, CLUSTER_CONTROL, FRAME_DIGEST, &part, 1);
     }
-    digest_watch_heard(d, d->o.self, index, digest);
+    d->told = d->newest;
+    for (log_index i = d->told; i >= first; i--)
+        digest_watch_heard(d, d->o.self, i, d->own[i % DIGEST_WATCH_EVERY]);
+}
+
+void digest_watch_tell(struct digest_watch *d, log_index index, uint64_t digest)
+{
+    if (index == 0) return;
+    if (index != d->newest + 1) d->told = index - 1;
+    d->newest = index;
+    d->own[index % DIGEST_WATCH_EVERY] = digest;
+    if (index % DIGEST_WATCH_EVERY == 0) send_back_to(d, index, 0);
+}
+
+/* The newest digest is repeated, for peers that have started or connected since. */
+void digest_watch_check(struct digest_watch *d)
+{
+    if (d->newest != 0) send_back_to(d, d->told < d->newest ? d->told + 1 : d->newest, LEVEL_HISTORY);
 }
 
 static void take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
@@ -118,7 +145,8 @@ static void take(void *ctx, struct cluster_peer *from, enum cluster_lane lane, s
     if (r.bad || !known) return;
     group_peer_applied(d->o.group, from->id, index);
     /* Versions that mean to be alike may still differ: that is no reason to give a state up. */
-    if (from->level == level_build.speaks) digest_watch_heard(d, from->id, index, digest);
+    for (; from->level == level_build.speaks && !r.bad && index != 0; digest = reader_u64(&r))
+        digest_watch_heard(d, from->id, index--, digest);
 }
 
 struct digest_watch *digest_watch_new(const struct digest_watch_options *o)

@@ -50,12 +50,12 @@ static uint32_t sm_level(void *ctx)
     const struct node *n = ctx;
     return state_level(n->state);
 }
-static void applied(struct node *n, log_index index)
+static void applied(struct node *n, struct store_at at, struct slice payload)
 {
     level_watch_applied(n);
     node_follow_recall(n);
-    if (index % DIGEST_WATCH_EVERY == 0 && n->digests != NULL)
-        digest_watch_tell(n->digests, index, state_digest(n->state));
+    node_history_applied(n, at.index, at.term, payload);
+    if (n->digests != NULL) digest_watch_tell(n->digests, at.index, state_digest(n->state));
 }
 /* Returns false if apply has paused, at the scheduler's deadline or to wait for the store. */
 static bool apply_in_steps(struct node *n, struct store_at at, struct slice payload)
@@ -82,7 +82,7 @@ static int apply_entry(struct node *n, struct store_at at, struct slice payload)
     if (!apply_in_steps(n, at, payload)) return E_BUSY;
     store_applied(n->store, at, payload.bytes);
     if (n->flush.wanted || state_flush_due(n->state)) node_flush_start(n);
-    applied(n, at.index);
+    applied(n, at, payload);
     return 0;
 }
 static int sm_apply(void *ctx, log_index index, log_term term, struct slice payload)
@@ -104,7 +104,7 @@ static void sm_pass(void *ctx, log_index index, log_term term)
     struct node *n = ctx;
     state_pass(n->state, index, term);
     node_life_passed(&n->life, n->group, n->self);
-    applied(n, index);
+    applied(n, (struct store_at){.index = index, .term = term}, (struct slice){0});
 }
 static void sm_log_durable(void *ctx, log_index index)
 {
@@ -129,6 +129,8 @@ static void check(struct env_timer *t)
     env_timer_start(t, CHECK_NS);
     node_life_check(&n->life, n->group, n->self, n->flush.flushed);
     node_recovery_check(n);
+    node_history_check(n);
+    if (n->digests != NULL) digest_watch_check(n->digests);
     check_apply(n);
     node_trim_check(n);
     if (++n->checks % IDLE_FLUSH_CHECKS != 0) return;
@@ -185,6 +187,7 @@ static void flush_for_checkpoint(void *ctx)
 static void differs(void *ctx)
 {
     struct node *n = ctx;
+    if (n->broker != NULL) broker_unfit(n->broker);
     node_life_unfit(&n->life, n->group, QUARANTINE_DIFFERS " from what most nodes have\n");
 }
 
@@ -320,6 +323,7 @@ static int open_store(void *ctx, bool *state_failed)
     *state_failed = rc == E_CORRUPT;
     if (rc == 0) rc = node_site_load(n, log_dir);
     if (rc == 0) rc = open_group(n, log_dir);
+    if (rc == 0) rc = node_history_open(n, log_dir);
     /* Our log under somebody else's identity: a folder that isn't ours would have other names. */
     if (rc == E_FOREIGN) rc = E_CORRUPT;
     if (rc == 0) rc = count_boot(n, dir);
@@ -367,6 +371,7 @@ static void watch_digests(struct node *n)
                                      .differs = differs,
                                      .ctx = n};
     n->digests = digest_watch_new(&o);
+    digest_watch_tell(n->digests, state_at(n->state).index, state_digest(n->state));
 }
 
 static void open_watches(struct node *n)
@@ -553,6 +558,7 @@ void node_stop(struct node *n, void (*done)(void *ctx), void *ctx)
     env_timer_stop(&n->check);
     node_trim_stop(n);
     node_recovery_stop(n);
+    node_history_stop(n);
     node_site_stop(n);
     node_unused_stop(n);
     node_listen_stop(&n->listen);

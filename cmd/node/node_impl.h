@@ -12,6 +12,7 @@
 #include "cmd/node/node_backup.h"
 #include "cmd/node/node_disk.h"
 #include "cmd/node/node_flush.h"
+#include "cmd/node/node_history.h"
 #include "cmd/node/node_listen.h"
 #include "cmd/node/node_recovery.h"
 #include "cmd/node/node_rewrite.h"
@@ -47,6 +48,7 @@ struct node {
     struct env_timer last_flush; /* Waits until the state can be flushed. */
     unsigned last_flush_tries;
     struct node_recovery recovery;
+    struct node_history history;
     struct node_unused unused;
     struct node_site site;
     struct env_timer check;

@@ -5,7 +5,6 @@
 
 #include "cluster/handshake.h"
 #include "cmd/node/node_impl.h"
-#include "raft/salvage.h"
 #include "store/base/err.h"
 #include "store/base/levels.h"
 #include "store/base/limits.h"
@@ -44,24 +43,6 @@ static uint32_t data_epoch(void *ctx)
 {
     struct node *n = ctx;
     return n->group == NULL ? 0 : group_epoch(n->group);
-}
-
-static void describe_epoch(void *ctx, struct hello *h)
-{
-    struct node *n = ctx;
-    struct group_member members[LIMIT_VOTERS * 2];
-    if (n->group == NULL || !group_log_in_epoch(n->group)) return;
-    size_t count = group_members(n->group, members, ARRAY_COUNT(members));
-    for (size_t i = 0; i < count && i < ARRAY_COUNT(h->members); i++)
-        h->members[h->member_count++] = members[i].id;
-    /* Version 0.3.0 recorded a failover only on the node that took over. */
-    h->failover = group_epoch_is_failover(n->group) || n->site.failover_epoch == h->epoch;
-}
-
-static void peer_left(void *ctx, const struct hello *peer)
-{
-    struct node *n = ctx;
-    if (!n->stopping && n->group != NULL) node_life_left(&n->life, n->group, peer);
 }
 
 static void invited(void *ctx, struct cluster_peer *from, enum cluster_lane lane, struct slice body)
@@ -108,8 +89,8 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     co.on_peer_info = peer_info;
     co.on_fenced = peer_fenced;
     co.epoch = data_epoch;
-    co.on_left = peer_left;
-    co.describe_epoch = describe_epoch;
+    co.on_other_history = node_history_meet;
+    co.describe_history = node_history_describe;
     co.ctx = n;
     int rc = cluster_open(&co, &n->cluster);
     if (rc != 0) {
@@ -124,6 +105,7 @@ int node_peers_open(struct node *n, uint64_t incarnation, uint64_t boots)
     cluster_on(n->cluster, FRAME_INVITE, invited, n);
     if (n->group == NULL) return 0; /* core NATS: peers, but nothing to replicate */
     peer_transport_bind(n->cluster, n->group);
+    node_history_start(n);
     if (n->o.restart != NULL) node_catchup_start(n->catchup, n->group, n->store, n->cluster);
     return 0;
 }

@@ -43,10 +43,10 @@ static bool follows(const struct node *n, node_id id)
     return false;
 }
 
-static bool must_wait_for_peers(const struct node *n)
+static bool must_wait_for_peers(struct node *n)
 {
     unsigned looks = n->recovery.peers_looks;
-    if (sole_voter_superseded(n->group)) return true;
+    if (sole_voter_superseded(n->group) || node_history_refused_unused(n)) return true;
     if (!sole_voter_is_self(n->group) || looks > FOLLOWERS_LOOKS) return false;
     if (looks <= ROUTES_LOOKS && routes_missing(n->cluster) != NULL) return true;
     for (struct cluster_peer *p = NULL; (p = cluster_peer_next(n->cluster, p)) != NULL;) {

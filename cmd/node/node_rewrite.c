@@ -125,8 +125,8 @@ static void step_log(struct node_rewrite *r)
 /* Checkpoints, backups in progress and quarantined stores may hold files in the old form. */
 static void note_other_copy(void *ctx, const char *name)
 {
-    static const char *const prefixes[] = {"damaged-", "restoring", "catchup", "checkpoint",
-                                           "backup"};
+    static const char *const prefixes[] = {"damaged-", "replaced-",  "restoring",
+                                           "catchup",  "checkpoint", "backup"};
     for (size_t i = 0; i < ARRAY_COUNT(prefixes); i++) {
         if (text_starts(text_of(name), text_of(prefixes[i]))) *(bool *)ctx = true;
     }
@@ -182,7 +182,8 @@ static void tick(struct env_timer *t)
 static const char *store_obstacle(const struct node_rewrite *r)
 {
     if (r->finish_rc == E_BUSY)
-        return "a damaged-* directory, a backup or a catch-up holds files with the earlier key";
+        return "a replaced-* or damaged-* directory, a backup or a catch-up holds files with the "
+               "earlier key";
     if (r->finish_rc != 0) return err_text(r->finish_rc);
     return rewrite_obstacle(r->node->store, converting(r));
 }

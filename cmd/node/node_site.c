@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "cmd/node/node_impl.h"
+#include "raft/history_file.h"
 #include "raft/peers/survivors.h"
 #include "store/base/err.h"
 #include "store/base/file.h"
@@ -120,7 +121,8 @@ static void describe_loss(struct node *n, char *out, size_t bytes)
     (void)snprintf(out, bytes,
                    "%" PRIu32 " %.255s has taken over the cluster. It has every change up to %s; "
                    "later ones may be missing. %s",
-                   group_epoch(n->group) + 1, n->o.broker.server_name,
+                   history_file_next_epoch(group_history(n->group), group_epoch(n->group)),
+                   n->o.broker.server_name,
                    applied_ns == 0 ? "the end of its log" : time_text(applied_ns, when), contact);
 }
 

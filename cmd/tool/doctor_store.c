@@ -12,6 +12,7 @@
 #include <xxhash.h>
 
 #include "broker/monitor/status/survey.h"
+#include "cluster/recovery/replaced.h"
 #include "cmd/common/store_key.h"
 #include "cmd/common/store_lock.h"
 #include "raft/libraft/members.h"
@@ -209,6 +210,9 @@ static void examine_directory(struct exam *e)
     if (figures[VITAL_BACKUP_S] != 0) {
         checks_backup(&s->findings, figures, s->oldest_stream_ns, s->moment.now_ns);
     }
+    uint64_t lacking = 0;
+    if (replaced_lacking(&e->directory, &lacking))
+        checks_replaced(&s->findings, "This folder", 1, lacking);
     if (quarantine_marked(&e->directory)) {
         findings_add(&s->findings, CONDITION_CORRUPT_STORE, "The node has marked %s as corrupt.",
                      e->directory.dir);
@@ -238,7 +242,7 @@ static const char *examine(struct exam *e)
     int rc = e->env->ops->dir_list(e->env, path_of(e, "log", dir), quarantine_note_any, &any);
     if (rc == E_DENIED) return err_text(rc);
     if (!any) return "it holds no jetstream/log, so it is not a store of Gannet";
-    if (store_lock_database_open(e->directory.dir))
+    if (!store_lock_take(e->directory.dir, STORE_LOCK_READ))
         return "a running node uses it; give that node's URL instead";
     rc = store_key_unlock(&e->keyring, e->env, e->directory.dir, e->key_file);
     if (rc != 0) return err_text(rc);

@@ -9,6 +9,8 @@
  *   state damaged, log whole   when the log still has its first entry, all of it is replayed into a
  *                              new state: nothing is lost
  *   both damaged               the same, if the log's first entries can be read
+ *   copied while in use        the state goes back to the last one whose tables are all there, and
+ *                              gets a new log as in the first case
  *   else                       nothing can be done here; nothing is changed
  *
  *   both good, and most of     on demand this node alone is the cluster from now on, with all that
@@ -31,10 +33,12 @@
 #include "cmd/tool/command_line.h"
 #include "cmd/tool/tool_wait.h"
 #include "cmd/tool/tools.h"
+#include "raft/history_file.h"
 #include "raft/libraft/members.h"
 #include "raft/log/log.h"
 #include "raft/salvage.h"
 #include "store/base/err.h"
+#include "store/kv/rocks_rewind.h"
 #include "store/state/state.h"
 #include "store/store.h"
 
@@ -54,6 +58,8 @@ struct salvage_job {
     struct boots boots; /* Its members are those who hold copies. */
     bool alone;     /* most of the cluster is lost: it was said so */
     bool forgo;     /* what can't be read may go */
+    bool torn;      /* The state lacks tables. */
+    bool rewound;   /* data_dir is an earlier state, in the folder `refill`. */
 };
 
 static uint64_t identity(void)
@@ -115,11 +121,20 @@ static int make_empty_folder(struct env *env, const char *dir)
     return rc == 0 && any ? E_IO : rc;
 }
 
+/* With --yes-i-lost-a-majority the node keeps its identity, by which the others know its fork. */
+static bool keeps_identity(const struct salvage_job *j)
+{
+    return j->alone && j->boots.incarnation != 0;
+}
+
 static int write_log(struct salvage_job *j, const char *dir)
 {
+    struct history_file history;
     int rc = j->env->ops->mkdir(j->env, dir);
+    if (rc == 0) rc = history_file_load(j->env, j->log_dir, &history);
+    if (rc == 0) rc = history_file_store(j->env, dir, &history);
     if (rc != 0) return rc;
-    uint64_t incarnation = boots_new_incarnation(j->env);
+    uint64_t incarnation = keeps_identity(j) ? j->boots.incarnation : boots_new_incarnation(j->env);
     struct salvage_options o = {.env = j->env,
                                 .dir = dir,
                                 .identity = identity(),
@@ -129,20 +144,43 @@ static int write_log(struct salvage_job *j, const char *dir)
                                 .index = j->at.index,
                                 .term = j->at.term,
                                 .rescued = &j->rescued};
-    return salvage_log(&o);
+    rc = salvage_log(&o);
+    return rc == 0 && j->alone ? salvage_majority(&o, &j->last) : rc;
+}
+
+static int make_refill(struct salvage_job *j, char refill[QUARANTINE_PATH_BYTES])
+{
+    quarantine_path(j->quarantine.dir, QUARANTINE_REFILL, refill);
+    if (j->rewound) return 0;
+    quarantine_space_delete(&j->quarantine, QUARANTINE_REFILL);
+    return make_empty_folder(j->env, refill);
+}
+
+static int is_alone_now(struct salvage_job *j)
+{
+    j->members = j->boots.members = 1; /* nobody else has a copy */
+    int rc = boots_store(j->env, j->quarantine.dir, &j->boots);
+    if (rc != 0) {
+        printf("%s/boots: %s\n", j->quarantine.dir, err_text(rc));
+        return rc;
+    }
+    quarantine_unmark(&j->quarantine); /* nobody is left to fetch a better state from */
+    printf("this node is the only member of its cluster now, with all %llu entries of its log. What "
+           "only the others had is lost. Start it, then the others: those with empty folders join; "
+           "those with data set it aside and join too, unless they have later entries\n",
+           (unsigned long long)j->last);
+    return 0;
 }
 
 /* The old log stays in place until the new one is durable, so a run that fails can be repeated. */
 static int new_log(struct salvage_job *j)
 {
     char refill[QUARANTINE_PATH_BYTES], dir[QUARANTINE_PATH_BYTES];
-    quarantine_path(j->quarantine.dir, QUARANTINE_REFILL, refill);
+    int rc = make_refill(j, refill);
     quarantine_path(refill, "log", dir);
-    quarantine_space_delete(&j->quarantine, QUARANTINE_REFILL);
-    int rc = make_empty_folder(j->env, refill);
     if (rc == 0) rc = write_log(j, dir);
     if (rc == 0 && j->store_rc != 0) rc = quarantine_set_aside(&j->quarantine, "data");
-    if (rc == 0) rc = quarantine_set_aside(&j->quarantine, "boots");
+    if (rc == 0 && !keeps_identity(j)) rc = quarantine_set_aside(&j->quarantine, "boots");
     unsigned long long kept = j->at.index + j->rescued.count;
     unsigned long long seen = j->rescued.seen > kept ? j->rescued.seen : kept;
     if (rc == 0) {
@@ -155,11 +193,12 @@ static int new_log(struct salvage_job *j)
         printf("%s: the log can't be made anew: %s\n", j->quarantine.dir, err_text(rc));
         return rc;
     }
-    printf("the log was damaged: it is set aside in %s. Everything up to entry %llu is kept, %zu "
+    printf("%s set aside in %s. Everything up to entry %llu is kept, %zu "
            "entries of it from the log; what came after it, and only that, is lost. The last "
            "readable entry was %llu\n",
+           j->rewound ? "the store lacked files: it is" : "the log was damaged: it is",
            j->quarantine.dir, kept, j->rescued.count, seen);
-    return 0;
+    return j->alone ? is_alone_now(j) : 0;
 }
 
 static int go_on_alone(struct salvage_job *j)
@@ -167,19 +206,10 @@ static int go_on_alone(struct salvage_job *j)
     struct salvage_options o = {
         .env = j->env, .dir = j->log_dir, .identity = identity(), .self = j->self};
     int rc = salvage_majority(&o, &j->last);
-    j->boots.members = 1; /* nobody else has a copy */
-    if (rc == 0) rc = boots_store(j->env, j->quarantine.dir, &j->boots);
-    if (rc != 0) {
-        printf("%s: %s\n", j->log_dir,
-               rc == E_NOTFOUND ? "this node was no member: choose another one" : err_text(rc));
-        return rc;
-    }
-    quarantine_unmark(&j->quarantine); /* nobody is left to fetch a better state from */
-    printf("this node is the only member of its cluster now, with all %llu entries of its log. What "
-           "only the others had is lost. Start it, then the others: those with empty folders join; "
-           "those with data of before set it aside, and join as well\n",
-           (unsigned long long)j->last);
-    return 0;
+    if (rc == 0) return is_alone_now(j);
+    printf("%s: %s\n", j->log_dir,
+           rc == E_NOTFOUND ? "this node was no member: choose another one" : err_text(rc));
+    return rc;
 }
 
 static void flushed(void *ctx, struct store_at at)
@@ -226,15 +256,54 @@ static int forgo_damaged(struct salvage_job *j)
 static bool others_heal(const struct salvage_job *j)
 {
     if (j->boots.members <= 1 || j->alone) return false;
-    printf("the log is damaged, and other nodes have copies: start the server, and it heals from them. "
+    printf("the store is damaged, and other nodes have copies: start the server, and it heals from them. "
            "Nothing was changed. If they are lost for good: --yes-i-lost-a-majority\n");
     return true;
 }
 
+/* Prepares the last whole state in the folder `refill`. E_CORRUPT: there is none. */
+static int rewind_state(struct salvage_job *j)
+{
+    char refill[QUARANTINE_PATH_BYTES], from[sizeof j->data_dir];
+    struct store *store = NULL;
+    uint64_t gone = 0;
+    memcpy(from, j->data_dir, sizeof from);
+    snprintf(j->data_dir, sizeof j->data_dir, "%s/" QUARANTINE_REFILL "/data", j->quarantine.dir);
+    int rc = make_refill(j, refill);
+    if (rc == 0) rc = make_empty_folder(j->env, j->data_dir);
+    if (rc == 0) rc = rocks_rewind(j->env, from, j->data_dir);
+    if (rc == 0) rc = open_store(j, MIB(64), &store);
+    if (rc == 0) rc = forgo_in(j, store, &gone);
+    if (store != NULL) store_close(store);
+    if (rc != 0) {
+        quarantine_space_delete(&j->quarantine, QUARANTINE_REFILL);
+        return rc;
+    }
+    printf("%s lacks files, as a copy does that was made while the server ran. Its last whole state "
+           "is that of entry %llu; %llu of that state's messages were in the missing files, and are "
+           "given up\n", from, (unsigned long long)j->at.index, (unsigned long long)gone);
+    j->rewound = true;
+    j->store_rc = 0;
+    log_rescue_free(&j->rescued);
+    return read_entries(j);
+}
+
 static int salvage(struct salvage_job *j)
 {
+    /* A log with every entry loses nothing. */
+    if (j->torn && (j->log_rc != 0 || j->first != 1)) {
+        if (others_heal(j)) return E_INVAL;
+        int rc = rewind_state(j);
+        if (rc == 0) return new_log(j);
+        if (rc != E_CORRUPT || j->rewound) {
+            printf("%s: %s; nothing was changed\n", j->quarantine.dir, err_text(rc));
+            return rc;
+        }
+        j->at = (struct store_at){0};
+    }
     if (j->store_rc == 0 && j->log_rc == 0 && j->alone) {
-        return go_on_alone(j);
+        int rc = go_on_alone(j);
+        return rc == 0 && j->forgo ? forgo_damaged(j) : rc;
     } else if (j->store_rc == 0 && j->log_rc == 0 && j->forgo) {
         return forgo_damaged(j);
     } else if (j->store_rc == 0 && j->log_rc == 0) {
@@ -251,7 +320,7 @@ static int salvage(struct salvage_job *j)
                          "entries: the next start replays them; nothing is lost\n"
                        : "%s: the state can't be set aside (%llu entries)\n",
                j->quarantine.dir, (unsigned long long)j->last);
-        return rc;
+        return rc == 0 && j->alone ? go_on_alone(j) : rc;
     } else {
         printf("%s: nothing can be saved here (state: %s; log: %s); nothing was changed. Restore a "
                "backup\n",
@@ -295,7 +364,7 @@ int tool_salvage_become_owner(const char *dir)
 
 static bool wait_until_free(const char *dir, const struct tool_wait *wait)
 {
-    while (store_lock_database_open(dir) || !store_lock_take(dir)) {
+    while (!store_lock_take(dir, STORE_LOCK_WRITE)) {
         if (!tool_wait_again(wait)) return false;
     }
     return true;
@@ -348,7 +417,8 @@ int tool_salvage(int argc, char **argv)
         return EXIT_USAGE;
     }
     struct store *store = NULL;
-    j.store_rc = open_store(&j, MIB(16), &store);
+    if (cannot_judge(j.data_dir, rocks_rewind_needed(j.env, j.data_dir, &j.torn))) return EXIT_DISK;
+    j.store_rc = j.torn ? E_CORRUPT : open_store(&j, MIB(16), &store);
     if (cannot_judge(j.data_dir, j.store_rc)) return EXIT_DISK;
     if (j.store_rc == 0) store_close(store);
     if (cannot_judge(j.quarantine.dir, boots_load(j.env, j.quarantine.dir, &j.boots)))

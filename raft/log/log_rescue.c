@@ -91,7 +91,10 @@ static bool continues(const struct rescue_scan *s, const struct log_record *e, u
 static int take_entry(struct rescue_scan *s, struct log_record *e, uint8_t *stored, uint64_t stamp)
 {
     struct log_rescue *r = s->found;
-    if (e->a > r->seen) r->seen = e->a;
+    if (e->a > r->seen) {
+        r->seen = e->a;
+        r->seen_term = e->b;
+    }
     cut(r, e->a);
     if (!continues(s, e, stamp)) return 0;
     int rc = log_unseal(s->o->env->keys, e, &stored);
@@ -148,6 +151,7 @@ replay_batch(struct rescue_scan *s, struct segment *segment, const struct batch_
         } else if (record.kind == LOG_RECORD_TRUNCATE || record.kind == LOG_RECORD_RESET) {
             cut(s->found, record.kind == LOG_RECORD_RESET ? 0 : record.a);
             s->found->seen = record.a - (record.kind == LOG_RECORD_TRUNCATE);
+            s->found->seen_term = 0;
         }
     }
     free(content);

@@ -18,8 +18,9 @@ struct log_rescue {
     log_term after_term;
     struct log_rescued_entry *entries;
     size_t count, room;
-    log_index seen; /* The highest index that was read, also behind a gap. */
-    int unread;     /* Why a file or a page, which may hold higher ones, could not be read; or 0. */
+    log_index seen;     /* The highest index that was read, also behind a gap. */
+    log_term seen_term; /* Its term; 0 if that is not known. */
+    int unread; /* Why a file or a page, which may hold higher ones, could not be read; or 0. */
 };
 
 /* Collects the unbroken run of entries that follows r->after. Only env, dir, identity and group of

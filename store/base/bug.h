@@ -66,6 +66,7 @@
     X(RESTORE_CREATE_RULES, "a restore applies the rules for creating streams and consumers", "unit restore_rules_test; sim mixed 7") \
     X(RESTORE_DROPS_HELD, "a restored interest stream drops what it held for a copy that is restored later", "unit restore_rules_test; sim mixed 6") \
     X(EMPTIED_FORMS, "a node that lost its store forms a new cluster", "unit bootstrap_test") \
+    X(GIVES_WAY_WITH_MORE, "a node joins a salvaged cluster that lacks its entries", "unit history_test; sim history 10") \
     X(FRONT_RESEND_APPLIED, "a request that a front sends again is carried out again", "sim front 3") \
     X(FRONT_OLD_EPOCH, "apply takes a command from a node that its front has left", "unit session_test; sim front 20") \
     X(ONE_SILENCE_SUFFICES, "a front counts as lost although some nodes hear it", "sim front 5") \

@@ -107,6 +107,8 @@ enum {
     LEVEL_LOSS_CHECKED = 7,     /* Apply ignores ACK_LOST without gannet.redeliver_on_loss. */
     LEVEL_UNDO = 7,             /* Lost messages are put back, and streams are replaced together. */
     LEVEL_BACKUP_NOTE = 7,      /* The state knows the backups and the archive (backup_note.h). */
+    LEVEL_HISTORY = 7,          /* Nodes exchange their forks and refusals (raft/history.h), and the
+                                 * digests of their newest entries (cmd/node/digest_watch.h). */
 
     LEVEL_OLDEST_RELEASE = 3,
     LEVEL_NEWEST = 7

@@ -115,7 +115,7 @@ void world_start(struct world *w, int at, const struct start *s)
         .on_peer_down = on_down,
         .on_peer_info = on_info,
         .on_fenced = on_fenced,
-        .on_left = on_left,
+        .on_other_history = on_left,
         .epoch = s->has_data ? first_epoch : NULL,
         .ctx = m,
     };

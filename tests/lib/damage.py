@@ -57,6 +57,10 @@ def quarantined(node: Node) -> list[str]:
     return glob.glob(os.path.join(store_dir(node), "damaged-*"))
 
 
+def replaced(node: Node) -> list[str]:
+    return glob.glob(os.path.join(store_dir(node), "replaced-*"))
+
+
 def tables_with(node: Node, text: bytes) -> list[tuple[str, int]]:
     """Returns the path of each table that holds the text, and the text's first offset."""
     paths = sorted(glob.glob(os.path.join(store_dir(node), "data", "*.sst")))

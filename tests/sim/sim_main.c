@@ -37,6 +37,7 @@ static const struct scenario scenarios[] = {
     {"bulk", sim_js_bulk_run},
     {"cluster", sim_cluster_run},
     {"deferred", sim_js_deferred_run},
+    {"history", sim_js_history_run},
     {"idle", sim_js_idle_run},
     {"front", sim_front_run},
     {"leaf", sim_leaf_run},

@@ -11,8 +11,12 @@
 
 #include "broker/monitor/status/incidents.h"
 #include "broker/monitor/status/standstill.h"
+#include "cluster/conflicts.h"
 #include "cluster/net/tls_conf.h"
+#include "cluster/recovery/replaced.h"
+#include "raft/history_file.h"
 #include "store/base/array.h"
+#include "store/base/levels.h"
 #include "store/state/common/suspension.h"
 
 #define SECOND_NS ((int64_t)NS_PER_S)
@@ -85,6 +89,20 @@ static void check_conversion(struct findings *f, const char *name, uint64_t encr
     }
 }
 
+void checks_replaced(struct findings *f, const char *name, uint64_t stores, uint64_t lacking)
+{
+    char holds[80] = "The cluster has all entries of that log";
+    if (stores == 0) return;
+    if (lacking >= REPLACED_UNKNOWN) {
+        (void)snprintf(holds, sizeof holds, "The cluster may lack entries of that log");
+    } else if (lacking != 0) {
+        (void)snprintf(holds, sizeof holds,
+                       "The cluster lacks up to %" PRIu64 " entries of that log", lacking);
+    }
+    findings_add(f, CONDITION_REPLACED_DATA, "%s keeps %" PRIu64 " replaced store%s. %s.", name,
+                 stores, stores == 1 ? "" : "s", holds);
+}
+
 void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns)
 {
     uint64_t total = figures[VITAL_DISK_BYTES];
@@ -121,6 +139,7 @@ void checks_node(struct findings *f, const char *name, const uint64_t *figures, 
         findings_add(f, CONDITION_CLUSTER_PORT_OPEN, "%s accepts any node.", name);
     }
     check_conversion(f, name, figures[VITAL_ENCRYPTION]);
+    checks_replaced(f, name, figures[VITAL_REPLACED], figures[VITAL_REPLACED_LACKING]);
     if (figures[VITAL_QUARANTINES] != 0) {
         findings_add(f, CONDITION_QUARANTINED_DATA, "%s keeps %s in quarantine.", name,
                      size_text(figures[VITAL_QUARANTINE_BYTES]).at);
@@ -165,15 +184,39 @@ void checks_voters(struct findings *f, size_t voters)
                  voters == 1 ? "" : "s");
 }
 
-static void check_quorum(struct findings *f, const struct roster *r, const char *obstacle)
+static void
+check_quorum(struct findings *f, const struct roster *r, const char *obstacle, const char *latest)
 {
+    char best[320] = "";
     if (r->leader != NULL && r->voters_up > r->voters / 2) return;
+    if (latest != NULL)
+        (void)snprintf(best, sizeof best, "%s Of the connected nodes, %.255s has the latest log.",
+                       obstacle[0] != '\0' ? "." : "", latest);
     if (obstacle[0] != '\0') {
-        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader: %s", r->self->name, obstacle);
+        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader: %s%s", r->self->name, obstacle,
+                     best);
     } else if (r->voters != 0) {
-        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader and reaches %zu of %zu voters.",
-                     r->self->name, r->voters_up, r->voters);
+        findings_add(f, CONDITION_NO_QUORUM, "%s has no leader and reaches %zu of %zu voters.%s",
+                     r->self->name, r->voters_up, r->voters, best);
     }
+}
+
+/* Returns the node to salvage if the majority does not return; NULL if that is not known. */
+static const char *latest_log(const struct roster *r, const struct broker_parts *parts)
+{
+    const char *name = r->self->name;
+    log_term term = 0;
+    log_index last = group_log_end(parts->group, &term);
+    for (struct cluster_peer *p = NULL; (p = cluster_partner_next(parts->cluster, p)) != NULL;) {
+        if (p->level < LEVEL_HISTORY) return NULL;
+        bool same = p->log_term == term && p->log_last == last;
+        bool later = p->log_term > term || (p->log_term == term && p->log_last > last);
+        if (!later && !(same && strcmp(p->name, name) < 0)) continue;
+        name = p->name;
+        term = p->log_term;
+        last = p->log_last;
+    }
+    return last != 0 ? name : NULL;
 }
 
 static void check_member(struct findings *f, const struct roster_node *n)
@@ -267,9 +310,13 @@ void checks_cluster(struct findings *f,
         findings_add(f, CONDITION_SPLIT_CLUSTER, "%s belongs to another cluster than %s.", p->name,
                      r->self->name);
     }
+    char conflict[CONFLICT_TEXT_BYTES];
+    for (size_t at = 0; c != NULL && conflicts_next(c, &at, conflict);) {
+        findings_add(f, CONDITION_SPLIT_CLUSTER, "%s reports: %s", r->self->name, conflict);
+    }
     check_archive(f, parts->group, now_ns);
     if (member && (r->members > 1 || cluster_expected(c) != 0)) checks_voters(f, r->voters);
-    check_quorum(f, r, hindered ? text : "");
+    check_quorum(f, r, hindered ? text : "", member ? latest_log(r, parts) : NULL);
     check_clocks(f, r);
     check_settings(f, r);
     for (size_t i = 0; i < r->count; i++) {

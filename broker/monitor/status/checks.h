@@ -20,6 +20,8 @@ void checks_voters(struct findings *f, size_t voters);
 void checks_node(struct findings *f, const char *name, const uint64_t *figures, int64_t now_ns);
 /* Reports a scheduled backup that is late, and returns true then. `state` may be NULL. */
 bool checks_backup_late(struct findings *f, const struct state *state, int64_t now_ns);
+/* `lacking`: see cluster/recovery/replaced.h. */
+void checks_replaced(struct findings *f, const char *name, uint64_t stores, uint64_t lacking);
 /* Checks the age of the last backup. oldest_stream_ns is 0 if there are no streams. */
 void checks_backup(struct findings *f,
                    const uint64_t *figures,

@@ -12,6 +12,7 @@
 #include "broker/monitor/monitor_codes.h"
 #include "broker/monitor/status/incidents.h"
 #include "cluster/net/tls_conf.h"
+#include "cluster/recovery/replaced.h"
 #include "store/base/array.h"
 #include "store/base/cipher/cipher.h"
 #include "store/base/err.h"
@@ -113,6 +114,9 @@ void vitals_read_directory(const struct quarantine *store, uint64_t *figures)
         figures[VITAL_QUARANTINE_BYTES] = quarantine_bytes(store);
     }
     figures[VITAL_QUARANTINES] = count;
+    struct replaced_figures replaced = replaced_figures(store);
+    figures[VITAL_REPLACED] = replaced.stores;
+    figures[VITAL_REPLACED_LACKING] = replaced.lacking;
     figures[VITAL_BACKUP_S] = load_backup_time(store);
 }
 
@@ -125,8 +129,9 @@ static void directory_run(struct env_job *job)
 
 static void directory_done(struct env_job *job)
 {
-    static const enum vital copied[] = {VITAL_DISK_BYTES, VITAL_DISK_FREE_BYTES, VITAL_QUARANTINES,
-                                        VITAL_QUARANTINE_BYTES};
+    static const enum vital copied[] = {VITAL_DISK_BYTES,  VITAL_DISK_FREE_BYTES,
+                                        VITAL_QUARANTINES, VITAL_QUARANTINE_BYTES,
+                                        VITAL_REPLACED,    VITAL_REPLACED_LACKING};
     struct vitals *v = CONTAINER_OF(job, struct vitals, directory.job);
     const struct directory_job *d = &v->directory;
     v->busy = false;

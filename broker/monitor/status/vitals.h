@@ -46,6 +46,8 @@ enum vital {
     VITAL_LINKS_SILENT,     /* Leaf links whose other side does not answer. */
     VITAL_REWRITES_STALLED, /* Rewrites that stand still. */
     VITAL_BACKUPS_STALLED,  /* 1: a backup stands still. */
+    VITAL_REPLACED,         /* Number of replaced stores. */
+    VITAL_REPLACED_LACKING, /* Their entries that the cluster may lack (replaced.h). */
     VITALS
 };
 

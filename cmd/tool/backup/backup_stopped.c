@@ -168,7 +168,7 @@ int backup_stopped_take(struct backup_folder *f,
         file_size(f->env, arena_print(&f->arena, "%s/" KEYRING_NAME, s.dir), &bytes) != E_NOTFOUND;
     if (!s.has_keys && (f->key_file != NULL || store_key_in_environment()))
         return backup_fail(E_KEY, "a key was given, but %s is not encrypted", store_dir);
-    if (store_lock_database_open(s.dir))
+    if (!store_lock_take(s.dir, STORE_LOCK_READ))
         return backup_fail(E_BUSY, "a running node uses %s; give its URL instead", store_dir);
     crash_note_start(NULL); /* A crash names the entry, which is the value for --before. */
     int rc = take_store(&s, arena_print(&f->arena, "%s/data", s.dir), &flushed);

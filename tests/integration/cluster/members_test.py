@@ -365,8 +365,8 @@ def test_who_has_what_the_leader_lost_to_an_old_copy_of_a_store_says_so(env):
             node.start(wait=False)
         eventually(lambda: b.client().js_pub("s.p", "another"), 20, "an ack")
     a.start(wait=False)
-    a.process.wait(20)
-    assert "The leader lacks entry" in a.log()
+    a.wait_log("has committed other entries than this node", 20)
+    assert a.running() and not a.quarantined()
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGUSR2], ids=["stop", "lame-duck"])

@@ -10,7 +10,7 @@ import pytest
 
 import backups
 import certs
-import injection
+import damage
 import js_helpers as js
 from ocis_service import ocis_node
 from servers import Cluster, eventually, free_port
@@ -110,7 +110,7 @@ def test_remote_node_takes_over_fences_the_old_site_and_steps_back(env):
 
     main.start(wait=False)
     for node in main:
-        node.wait_log("quarantines its store", 40)
+        node.wait_log("sets its store aside", 40)
     eventually(lambda: all(node.get("/readyz").status == 200 for node in main), 90, "the old site's return")
     far.restart()
     assert "n1" in roles(far), "a restart must not repeat the failover"
@@ -148,8 +148,6 @@ def test_repeated_failover_fences_a_main_site_that_went_on_working(env):
     main.kill()
     assert failover(far).returncode == 0
     returned = Cluster(main[:2])
-    for node in returned:
-        injection.SkippedTime(node)
     returned.start(wait=False)
     eventually(lambda: voters(far) == {"far", "n1", "n2"}, 90, "the old site's votes")
     with far.client() as client:
@@ -160,8 +158,6 @@ def test_repeated_failover_fences_a_main_site_that_went_on_working(env):
     assert failover(far).returncode == 0 and voters(far) == {"far"}, "the voters were heard a moment ago"
     far.stop()
     returned.send_signal(signal.SIGCONT)
-    for node in returned:
-        node.faults.skip(20)  # A node that has only just started gives way to any recovered peer.
     returned.wait_jetstream()
     returned[0].publish(3)
     far.start(wait=False)
@@ -170,13 +166,8 @@ def test_repeated_failover_fences_a_main_site_that_went_on_working(env):
 
 
 def working_sites(env):
-    """Returns running sites whose nodes no longer count as just started."""
     main, far = sites(env)
-    for node in (*main, far):
-        injection.SkippedTime(node)
     follow(main, far)
-    for node in (*main, far):
-        node.faults.skip(20)
     with main.wait_jetstream()[0].client() as client:
         js.make(client, subjects=["s"])
     catch_up(main, far)
@@ -195,7 +186,7 @@ def test_both_sites_refuse_a_node_that_was_salvaged_while_they_work(env, which):
     salvaged.start(wait=False)
     for node in rest:
         node.wait_log("while this cluster works, and is refused", 30)
-    assert not any(node.quarantined() for node in rest) and rest[0].messages() == 3
+    assert not any(damage.replaced(node) for node in rest) and rest[0].messages() == 3
 
 
 def test_remote_node_follows_a_main_site_that_was_salvaged(env):
@@ -236,7 +227,7 @@ def test_any_member_of_the_new_cluster_fences_old_nodes(env):
     Path(main[1].store, "jetstream/log/peers").unlink(missing_ok=True)  # It forgets which member is remote.
     assert failover(far).returncode == 0
     main[0].start(wait=False)
-    eventually(lambda: main[0].quarantined() and main[0].healthy(), 40, "the first node's return")
+    eventually(lambda: damage.replaced(main[0]) and main[0].healthy(), 40, "the first node's return")
     far.kill()
     for node in main[1:]:
         node.start(wait=False)

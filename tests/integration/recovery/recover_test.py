@@ -1,10 +1,9 @@
 """recover_test - most nodes of a cluster are lost for good: one that is left goes on alone, by command."""
 import os
 import shutil
-import time
 
 import servers
-from damage import quarantined
+from damage import replaced
 from replicated import ACCOUNTS, Publisher, alone, check_kept, contents, joining, leader_of, make, three, voters
 from servers import eventually
 
@@ -125,11 +124,7 @@ def test_who_was_given_up_and_comes_back_joins_as_somebody_new(env):
     nodes = three(env, ACCOUNTS)
     acked = publish(nodes, 100)
     check_kept(acked, nodes)
-    nodes[0].kill()
-    c = eventually(lambda: nodes[1].client(), 10, "a client")
-    eventually(lambda: c.js_pub("s.lost", "lost", timeout=3), 30, "an acknowledgement that only the others know")
-    for node in nodes[1:]:
-        node.kill()
+    nodes.kill()
     go_on_alone(nodes[0])
     assert nodes[0].client().js_pub("s.new", "new", timeout=5)["seq"] == len(acked) + 1
     for node in nodes[1:]:
@@ -137,25 +132,23 @@ def test_who_was_given_up_and_comes_back_joins_as_somebody_new(env):
     for node in nodes:
         eventually(lambda n=node: "new" in contents(n).values(), 60, f"what is true now, through {node.name}")
         voters(node, 3)
-        assert "lost" not in contents(node).values()
     for node in nodes[1:]:
         assert "the cluster was recovered without this node" in node.log()
-        assert len(quarantined(node)) == 1
-    assert not quarantined(nodes[0]) and leader_of(nodes[1])
+        assert len(replaced(node)) == 1
+    assert not replaced(nodes[0]) and leader_of(nodes[1])
 
 
 def test_a_cluster_at_work_gives_way_to_nobody(env):
     """Somebody took a stopped node for all that was left."""
     env.only_gannet()
     nodes = three(env, ACCOUNTS)
-    started = time.monotonic()
     acked = publish(nodes, 100)
     nodes[0].stop()
-    time.sleep(max(0.0, started + 16 - time.monotonic()))
-    go_on_alone(nodes[0])
+    assert nodes[0].salvage("--yes-i-lost-a-majority").returncode == 0
+    nodes[0].start(wait=False)
     eventually(lambda: any("made a cluster of its own" in n.log() for n in nodes[1:]), 20, "the refusal")
     check_kept(acked, nodes[1:])
-    assert not quarantined(nodes[1]) and not quarantined(nodes[2])
+    assert not replaced(nodes[1]) and not replaced(nodes[2])
     nodes[0].stop()
     nodes[0].wipe()
     nodes[0].start().wait_jetstream()
@@ -197,7 +190,7 @@ def put_back_older_copy(old, other):
     old.start(wait=False)
     eventually(lambda: len(contents(old)) == acked, 60, "what it had before, and what it had not")
     voters(other, 3)
-    assert "put back from an older copy" in old.log() and len(quarantined(old)) == 1
+    assert "put back from an older copy" in old.log() and len(replaced(old)) == 1
 
 
 def test_a_store_put_back_from_an_older_copy_is_filled_anew(env):

@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+import damage
 import pods
 from servers import eventually
 
@@ -33,7 +34,7 @@ def test_a_volume_from_before_the_growth_joins_as_a_new_member(stateful_set, ref
     stateful_set.wait_members()
     assert [pod.messages() for pod in stateful_set.pods] == [8, 8, 8]
     assert "(STORE-ROLLED-BACK)" in first.log()
-    assert first.quarantined()
+    assert damage.replaced(first)
 
 
 def test_a_sole_voter_serves_although_its_routes_never_answer(stateful_set):
@@ -43,4 +44,4 @@ def test_a_sole_voter_serves_although_its_routes_never_answer(stateful_set):
     stateful_set.render(stateful_set.all[:3])
     first.start()
     assert first.publish() == 3
-    assert not first.quarantined()
+    assert not damage.replaced(first)

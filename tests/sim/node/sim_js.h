@@ -70,6 +70,7 @@ void sim_js_run(struct sim *s, unsigned nodes);
 void sim_js_bulk_run(struct sim *s, unsigned nodes);
 void sim_js_deferred_run(struct sim *s, unsigned nodes); /* sim_js_deferred.c */
 void sim_js_idle_run(struct sim *s, unsigned nodes); /* sim_js_idle.c */
+void sim_js_history_run(struct sim *s, unsigned nodes); /* sim_js_history.c */
 /* Returns true for the seeds of `node` and `front` that run with read leases. */
 bool sim_js_seed_has_leases(const struct sim *s);
 /* Creates the network and the clients' machine, and starts the nodes. */

@@ -30,26 +30,27 @@ static const struct judge_row {
     const char *what, *name;
     node_id id;
     uint64_t incarnation, boots;
-    struct handshake_known known; /* id, incarnation, boots, up, gone since */
+    struct handshake_known known; /* id, incarnation, boots, up, gone since, process, outlives */
     enum hello_reason refuse;
-    bool replace, fenced;
+    bool fenced;
 } judge_rows[] = {
     /* we are n1, id 1, incarnation 10, boots 5 */
-    {"a stranger",                     "n2", 2, 10, 1, {0},                        REASON_NONE,       false, false},
-    {"ourselves",                      "n1", 1, 10, 5, {0},                        REASON_SELF,       false, false},
-    {"an older start of ours",         "n1", 1, 10, 4, {0},                        REASON_FENCED,     false, false},
-    {"a later start of ours",          "n1", 1, 10, 6, {0},                        REASON_NAME_TAKEN, false, true},
-    {"our name on a newer disk",       "n1", 9, 11, 1, {0},                        REASON_NAME_TAKEN, false, true},
-    {"our name on an older disk",      "n1", 9, 9,  1, {0},                        REASON_FENCED,     false, false},
-    {"the same process again",         "n2", 2, 10, 1, {2, 10, 1, true, 0},        REASON_NONE,       false, false},
-    {"its next start, while up",       "n2", 2, 10, 2, {2, 10, 1, true, 0},        REASON_NONE,       true,  false},
-    {"its next start, after it went",  "n2", 2, 10, 2, {2, 10, 1, false, 0},       REASON_NONE,       false, false},
-    {"its start before",               "n2", 2, 10, 1, {2, 10, 2, true, 0},        REASON_FENCED,     false, false},
-    {"its start before, much later",   "n2", 2, 10, 1, {2, 10, 2, false, HOUR_NS}, REASON_OUTDATED,   false, false},
-    {"another disk while it is up",    "n2", 3, 11, 1, {2, 10, 1, true, 0},        REASON_NAME_TAKEN, false, false},
-    {"an emptied disk after it went",  "n2", 3, 11, 1, {2, 10, 1, false, 0},       REASON_NONE,       false, false},
-    {"the old disk after the new one", "n2", 2, 10, 1, {3, 11, 1, false, 0},       REASON_FENCED,     false, false},
-    {"a clock set back, much later",   "n2", 3, 9,  1, {2, 10, 1, false, HOUR_NS}, REASON_NONE,       false, false},
+    {"a stranger",                     "n2", 2, 10, 1, {0},                        REASON_NONE,       false},
+    {"ourselves",                      "n1", 1, 10, 5, {0},                        REASON_SELF,       false},
+    {"an older start of ours",         "n1", 1, 10, 4, {0},                        REASON_TWIN,       false},
+    {"a later start of ours",          "n1", 1, 10, 6, {0},                        REASON_TWIN,       false},
+    {"our name on a newer disk",       "n1", 9, 11, 1, {0},                        REASON_NAME_TAKEN, true},
+    {"our name on an older disk",      "n1", 9, 9,  1, {0},                        REASON_FENCED,     false},
+    {"the same process again",         "n2", 2, 10, 1, {2, 10, 1, true, 0, 0, false},        REASON_NONE,       false},
+    {"its next start, while up",       "n2", 2, 10, 2, {2, 10, 1, true, 0, 0, false},        REASON_CHECKING,   false},
+    {"a copy, while it goes on",       "n2", 2, 10, 2, {2, 10, 1, true, 0, 0, true},         REASON_TWIN,       false},
+    {"its next start, after it went",  "n2", 2, 10, 2, {2, 10, 1, false, 0, 0, false},       REASON_NONE,       false},
+    {"its start before",               "n2", 2, 10, 1, {2, 10, 2, true, 0, 0, false},        REASON_CHECKING,   false},
+    {"its start before, much later",   "n2", 2, 10, 1, {2, 10, 2, false, HOUR_NS, 0, false}, REASON_OUTDATED,   false},
+    {"another disk while it is up",    "n2", 3, 11, 1, {2, 10, 1, true, 0, 0, false},        REASON_NAME_TAKEN, false},
+    {"an emptied disk after it went",  "n2", 3, 11, 1, {2, 10, 1, false, 0, 0, false},       REASON_NONE,       false},
+    {"the old disk after the new one", "n2", 2, 10, 1, {3, 11, 1, false, 0, 0, false},       REASON_FENCED,     false},
+    {"a clock set back, much later",   "n2", 3, 9,  1, {2, 10, 1, false, HOUR_NS, 0, false}, REASON_NONE,       false},
 };
 /* clang-format on */
 
@@ -62,9 +63,9 @@ static void peers_are_judged(void **state)
         struct hello h = greeting(r->name, r->id, r->incarnation, r->boots);
         h.epoch = 1;
         struct handshake_verdict v = handshake_judge(&self, &r->known, &h);
-        if (v.refuse != r->refuse || v.replace != r->replace || v.fenced != r->fenced)
-            fail_msg("%s: %s, replace %d, fenced %d", r->what, handshake_reason_text(v.refuse),
-                     v.replace, v.fenced);
+        if (v.refuse != r->refuse || v.fenced != r->fenced)
+            fail_msg("%s: %s, fenced %d", r->what, handshake_reason_text(v.refuse),
+                     v.fenced);
     }
 }
 
@@ -72,7 +73,7 @@ static void a_node_without_data_admits_a_restored_node(void **state)
 {
     (void)state;
     struct hello self = greeting("n1", 1, 10, 5), h = greeting("n2", 2, 10, 1);
-    const struct handshake_known known = {2, 10, 2, false, HOUR_NS};
+    const struct handshake_known known = {2, 10, 2, false, HOUR_NS, 0, false};
     h.epoch = 1;
     assert_int_equal(handshake_judge(&self, &known, &h).refuse, REASON_NONE);
 }
@@ -114,19 +115,17 @@ static void data_of_two_epochs_is_kept_apart(void **state)
     const struct {
         uint32_t self, peer;
         enum hello_reason refuse;
-        bool left;
     } rows[] = {
-        {1, 1, REASON_NONE, false}, {0, 2, REASON_NONE, false}, {2, 0, REASON_NONE, false},
-        {1, 2, REASON_EPOCH, true}, {2, 1, REASON_EPOCH, false},
+        {1, 1, REASON_NONE}, {0, 2, REASON_NONE}, {2, 0, REASON_NONE},
+        {1, 2, REASON_EPOCH}, {2, 1, REASON_EPOCH},
     };
     const struct handshake_known nobody = {0};
     for (size_t i = 0; i < ARRAY_COUNT(rows); i++) {
         struct hello self = greeting("n1", 1, 10, 5), h = greeting("n2", 2, 10, 1);
-        self.epoch = rows[i].self;
-        h.epoch = rows[i].peer;
+        self.epoch = self.history.epoch = rows[i].self;
+        h.epoch = h.history.epoch = rows[i].peer;
         struct handshake_verdict v = handshake_judge(&self, &nobody, &h);
         assert_int_equal(v.refuse, rows[i].refuse);
-        assert_int_equal(v.left, rows[i].left);
     }
 }
 

@@ -45,8 +45,8 @@ groups:
           severity: critical
         annotations:
           summary: "Nodes belong to different clusters"
-          description: "Connected nodes have data of different clusters, for example because each once ran alone. Clients see different streams, depending on the node that they reach. `gannet doctor` and the status page give the details."
-          action: "Choose the cluster whose data stays, and back up the others if you need their streams. Then stop all other nodes, empty their store directories and start them."
+          description: "Nodes that reach each other have different histories: each once ran alone, one was salvaged or failed over, volumes were put back, or one runs on a copy of another's store. Clients may see different streams, depending on the node that they reach. `gannet doctor` and the status page give the details."
+          action: "Stop any copy. Otherwise choose the side whose data stays. Then stop all other nodes, empty their store directories and start them. To keep their data, run `mv jetstream jetstream.old` there instead of deleting it."
       - alert: GannetApplyStalled
         expr: max by (job, namespace) (nats_gannet_condition{condition="apply_stalled"}) > 0
         for: 1m
@@ -280,7 +280,7 @@ groups:
         annotations:
           summary: "Unencrypted data is left"
           description: "Encryption at rest is on, but a node has no key or still holds data from before it had one. `gannet doctor` and the status page give the details."
-          action: "Give each node a key, and wait until it has rewritten its data. Delete its jetstream/damaged-* directories, which are not rewritten."
+          action: "Give each node a key, and wait until it has rewritten its data. Its jetstream/damaged-* and replaced-* directories are not rewritten: delete or move them."
       - alert: GannetKeyChanging
         expr: max by (job, namespace) (nats_gannet_condition{condition="key_changing"}) > 0
         for: 1h
@@ -289,7 +289,7 @@ groups:
         annotations:
           summary: "A change of key is unfinished"
           description: "A node's key was changed or removed, and some of its data is still encrypted with an earlier data key. `gannet doctor` and the status page give the details."
-          action: "Wait until the node has rewritten its data. Delete its jetstream/damaged-* directories, which are not rewritten."
+          action: "Wait until the node has rewritten its data. Its jetstream/damaged-* and replaced-* directories are not rewritten: delete or move them."
       - alert: GannetRewriteStalled
         expr: max by (job, namespace) (nats_gannet_condition{condition="rewrite_stalled"}) > 0
         for: 15m
@@ -306,8 +306,17 @@ groups:
           severity: warning
         annotations:
           summary: "Quarantined data"
-          description: "A node found corrupt or outdated data and moved it to jetstream/damaged-* in its store directory. `gannet doctor` and the status page give the details."
+          description: "A node found corrupt data and moved it to jetstream/damaged-* in its store directory. `gannet doctor` and the status page give the details."
           action: "Find the cause in the node's log and check the disk. Delete the directory once the node is current."
+      - alert: GannetReplacedData
+        expr: max by (job, namespace) (nats_gannet_condition{condition="replaced_data"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A replaced store is kept"
+          description: "A node has joined a salvaged or failed-over cluster, or had an outdated volume. Its intact earlier store is in jetstream/replaced-*, and may hold the only copy of acknowledged messages. Gannet never deletes it. `gannet doctor` and the status page give the details."
+          action: "Save it with `gannet backup --store DIR/jetstream/replaced-TIME --dir BACKUPS`, and get streams back with `gannet restore --as`. Then move the directory away."
       - alert: GannetServiceLost
         expr: max by (job, namespace) (nats_gannet_condition{condition="service_lost"}) > 0
         for: 1m

@@ -53,7 +53,7 @@ static void emptied_node_without_a_vote_is_a_member_again(void **state)
     mkdir(dir, 0700);
     quarantine_init(&life.quarantine, w->env, dir);
     mkdir(life.quarantine.dir, 0700);
-    assert_int_equal(quarantine_give_up(&life.quarantine), 0);
+    assert_int_equal(quarantine_give_up(&life.quarantine, NULL), 0);
     quarantine_unmark(&life.quarantine);
     raft_world_join(w, 4);
     node_life_check(&life, w->n[4].group, 4, 1);

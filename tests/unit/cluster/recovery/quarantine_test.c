@@ -147,7 +147,7 @@ static void a_move_that_was_cut_short_is_gone_on_with(void **state)
 {
     (void)state;
     rig.ops.rename = failing_rename;
-    rig.renames_until_fault = 1; /* one of the two has gone */
+    rig.renames_until_fault = 2; /* the mark, and one of the two */
     assert_int_equal(quarantine_move(&rig.q), E_IO);
     assert_int_equal(parts(), 1);
     assert_true(quarantine_marked(&rig.q));

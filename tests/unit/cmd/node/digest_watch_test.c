@@ -116,12 +116,25 @@ static void two_of_five_and_standbys_are_no_majority(void **state)
     assert_int_equal(t.differs, 1);
 }
 
+static void a_quiet_cluster_compares_its_newest_entries(void **state)
+{
+    (void)state;
+    for (log_index i = 3; i <= 6; i++)
+        digest_watch_tell(t.watch, i, i);
+    digest_watch_heard(t.watch, 2, 5, 50);
+    digest_watch_heard(t.watch, 3, 5, 50);
+    assert_int_equal(t.differs, 0);
+    digest_watch_check(t.watch);
+    assert_int_equal(t.differs, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(who_differs_from_most_says_so_once, setup, teardown),
         cmocka_unit_test_setup_teardown(who_is_behind_is_compared_when_it_comes_there, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_quiet_cluster_compares_its_newest_entries, setup, teardown),
         cmocka_unit_test_setup_teardown(the_majority_keeps_its_state, setup, teardown),
         cmocka_unit_test_setup_teardown(without_a_majority_nothing_is_given_up, setup, teardown),
         cmocka_unit_test_setup_teardown(two_of_five_and_standbys_are_no_majority, setup, teardown),
