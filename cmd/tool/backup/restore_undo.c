@@ -178,14 +178,17 @@ static int send_whole(struct undo *u)
     return rc;
 }
 
+/* Version 0.4.0 has listed the deletion of an object at its purge, after the description was gone.
+ */
 static int report_nothing(const struct undo *u)
 {
-    const struct state_removal *removal = u->lost.removal;
-    bool chunks =
-        removal->kind == REMOVAL_PURGE && text_starts(removal->purge->filter, TEXT("$O."));
-    printf("#%" PRIu64 " removed no %s from %s%s\n", u->job->undo, u->lost.unit, u->stream,
-           chunks ? ", only the data of a replaced or deleted one. For that, use --until and --as"
-                  : "");
+    if (u->lost.marked_before && u->chosen == 1)
+        return backup_fail(E_NOTFOUND,
+                           "#%" PRIu64
+                           " removed only the data of an object of %s that was marked as deleted "
+                           "before. Restore an earlier time with --until and --as",
+                           u->job->undo, u->stream);
+    printf("#%" PRIu64 " removed no current %s from %s\n", u->job->undo, u->lost.unit, u->stream);
     return 0;
 }
 

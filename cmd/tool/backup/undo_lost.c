@@ -13,10 +13,11 @@
 struct description {
     struct text name, nuid;
     bool deleted;
+    uint64_t chunks;
 };
-static const struct json_in_field description_fields[] = {JSON_IN(description, name, TEXT),
-                                                          JSON_IN(description, nuid, TEXT),
-                                                          JSON_IN(description, deleted, BOOL)};
+static const struct json_in_field description_fields[] = {
+    JSON_IN(description, name, TEXT), JSON_IN(description, nuid, TEXT),
+    JSON_IN(description, deleted, BOOL), JSON_IN(description, chunks, U64)};
 static const struct json_in_table description_table =
     JSON_IN_TABLE(description, description_fields);
 
@@ -32,7 +33,7 @@ bool undo_lost_read_object(struct arena *a,
         json_in_decode(a, body, &description_table, &d, NULL) != 0 || d.name.bytes == 0 ||
         d.nuid.bytes > LIMIT_NAME_BYTES)
         return false;
-    *out = (struct undo_object){.name = d.name, .deleted = d.deleted};
+    *out = (struct undo_object){.name = d.name, .chunk_count = d.chunks, .deleted = d.deleted};
     out->chunks = text_of(arena_print(a, "$O.%.*s.C.%s", (int)bucket.bytes, bucket.at,
                                       d.nuid.bytes != 0 ? d.nuid.at : "-"));
     return subject_is_literal(out->chunks);
@@ -230,29 +231,37 @@ static int send_key(struct search *x, const struct store_msg *m)
     return rc == 0 ? send(x, &lost, m) : rc;
 }
 
-/* All chunks are written again, because their order matters. */
+/* All chunks are written again, because their order matters. An object that lacked some of them
+ * before the operation stays lost. */
+static int
+send_chunks(struct search *x, const struct store_msg *m, const struct undo_object *object)
+{
+    struct store_msg chunk = {.subject = object->chunks};
+    struct store_subject row = {0};
+    bool chunked = store_subject_get(x->s->store, object->chunks, &row) == 0 &&
+                   store_subject_first(x->s->store, object->chunks, &chunk.seq) == 0;
+    bool chunk_lost = chunked && is_lost(x, &chunk);
+    x->u->marked_before |= chunk_lost && object->deleted;
+    if (object->deleted || (!chunk_lost && !is_lost(x, m)) ||
+        (chunked ? row.count : 0) < object->chunk_count)
+        return 0;
+    struct backup_lost lost = group_of(x, m->subject, m->seq);
+    if (chunk_lost && x->same) lost.present = chunk.seq;
+    lost.clears = object->chunks;
+    x->u->groups++;
+    int rc = send_subject(x, &lost, object->chunks, UINT64_MAX, true);
+    lost.rolls_up = true;
+    return rc == 0 ? send(x, &lost, m) : rc;
+}
+
 static int send_object(struct search *x, const struct store_msg *m)
 {
     struct arena arena = {0};
     struct undo_object object;
-    struct store_msg chunk = {0};
     uint64_t count = 0;
-    int rc = 0;
-    if (undo_lost_read_object(&arena, m->subject, m->body, &object) && !object.deleted &&
-        is_last(x, m, &count)) {
-        chunk.subject = object.chunks;
-        bool chunk_lost =
-            store_subject_first(x->s->store, object.chunks, &chunk.seq) == 0 && is_lost(x, &chunk);
-        struct backup_lost lost = group_of(x, m->subject, m->seq);
-        if (chunk_lost && x->same) lost.present = chunk.seq;
-        lost.clears = object.chunks;
-        if (chunk_lost || is_lost(x, m)) {
-            x->u->groups++;
-            rc = send_subject(x, &lost, object.chunks, UINT64_MAX, true);
-            lost.rolls_up = true;
-            if (rc == 0) rc = send(x, &lost, m);
-        }
-    }
+    bool describes =
+        undo_lost_read_object(&arena, m->subject, m->body, &object) && is_last(x, m, &count);
+    int rc = describes ? send_chunks(x, m, &object) : 0;
     arena_free(&arena);
     return rc;
 }

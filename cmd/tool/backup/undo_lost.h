@@ -14,6 +14,7 @@
 struct undo_object {
     struct text name;
     struct text chunks; /* The subject of its data. */
+    uint64_t chunk_count;
     bool deleted;
 };
 
@@ -32,7 +33,8 @@ struct undo_lost {
     int (*take)(struct undo_lost *u, const struct backup_lost *lost);
     /* Results. */
     uint64_t messages, groups;
-    const char *unit; /* What the groups are: "objects", "keys" or "messages". */
+    bool marked_before; /* It removes the chunks of an object that has its delete marker already. */
+    const char *unit;   /* What the groups are: "objects", "keys" or "messages". */
 };
 
 /* Returns false for a rollup that deletes no object: it is an ordinary write. */

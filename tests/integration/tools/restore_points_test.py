@@ -226,3 +226,15 @@ def test_scratch_space_is_deleted_after_a_signal_or_by_the_next_command(env, fol
     if number == signal.SIGKILL:
         tool(env, "backup", "verify", "--dir", str(follower.folder))
     assert not any(scratch.iterdir())
+
+
+def test_a_lack_of_scratch_space_is_named_before_the_work(env, follower):
+    node, client = followed(env, follower)
+    machine = env.server(name="tool", start=False)
+    injection.MachineFaults(machine).set("free_percent", 1)  # That is 102 MiB.
+    backups.fill(client, "S", 120, 1_000_000)
+    follower.moment()
+    words = ("restore", "--dir", str(follower.folder), "--server", url(node), "--until", "latest", "--replace")
+    tool(env, "backup", *words[1:5])
+    done = machine.run(*words)
+    assert (done.returncode, "102 MiB free" in done.stderr, "TMPDIR" in done.stderr) == (1, True, True), done.stderr

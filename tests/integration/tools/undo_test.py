@@ -73,7 +73,7 @@ def description(client, name):
 def store_object(client, name, chunks):
     """Stores an object as the client libraries do, or deletes it if there are no chunks."""
     old = description(client, name)
-    new = {"name": name, "nuid": os.urandom(8).hex()} if chunks else {**old, "deleted": True}
+    new = {"name": name, "nuid": os.urandom(8).hex(), "chunks": len(chunks)} if chunks else {**old, "deleted": True}
     for chunk in chunks:
         client.js_pub(f"$O.O.C.{new['nuid']}", chunk)
     client.js_pub(f"$O.O.M.{name}", json.dumps(new), headers={"Nats-Rollup": "sub"})
@@ -247,6 +247,55 @@ def test_readers_get_only_what_they_had_not_got(env, follower):
     assert all(client.api(f"CONSUMER.INFO.S.{name}")["num_ack_pending"] == 0 for name in expected)
 
 
+@pytest.mark.parametrize("policy", ["explicit", "all"])
+def test_a_busy_push_group_gets_each_message_once_during_an_undo(env, follower, policy):
+    node, client = followed(env, follower, 3)
+    create(client, "S")
+    add_consumer(client, "S", "c", deliver_subject="push", deliver_group="g", ack_policy=policy, max_ack_pending=20)
+    pushed, got, sent = client.sub("push", "g"), [], 0
+
+    def publish(count):
+        nonlocal sent
+        for sent in range(sent + 1, sent + count + 1):  # noqa: B020
+            client.js_pub("s.1", b"%d " % sent + bytes(4000))
+
+    def work(count):
+        for _ in range(count):
+            message = pushed.next(20)
+            got.append(int(message.data.split()[0]))
+            client.ack(message)
+
+    publish(300)
+    work(300)
+    eventually(lambda: client.api("CONSUMER.INFO.S.c")["num_ack_pending"] == 0, 10, "the acks")
+    client.api("STREAM.PURGE.S")
+    publish(100)
+    words = [env.binary, "restore", "--dir", follower.folder, "--server", url(node), "--undo", follower.last()]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL) as undo:
+        while undo.poll() is None:
+            publish(2)
+            work(2)
+    publish(1)
+    work(sent - len(got))
+    assert (undo.returncode, got, state(client, "S")["messages"]) == (0, list(range(1, sent + 1)), sent)
+    eventually(lambda: client.api("CONSUMER.INFO.S.c")["ack_floor"]["stream_seq"] == state(client, "S")["last_seq"], 10)
+
+
+def test_an_encrypted_archive_is_undone_by_a_restricted_user(env, follower):
+    key = env.file("key", "a key that is long enough for a store")
+    config = backups.ACCOUNTS + f'backup_users: [sys]\njetstream {{ key_file: "{key}" }}'
+    [node] = backups.start(env, "old", config=config)
+    client, follower.key = login(node), ("--key-file", key)
+    follower.start([node])
+    follower.moment()
+    create(client, "S")
+    largest = os.urandom(client.info["max_payload"])
+    client.js_pub("s.1", largest)
+    client.api("STREAM.PURGE.S")
+    follower.restore(node, "--undo", follower.last())
+    assert bodies(client, "S") == [largest]
+
+
 def test_a_consumer_with_a_long_backlog_keeps_it_and_passes_the_lost_message(env, follower):
     node, client = followed(env, follower)
     create(client, "S")
@@ -286,6 +335,9 @@ def test_the_deletion_of_an_object_is_one_line(env, follower):
     assert state(client, "OLD")["messages"] == 3
     follower.restore(node, "--undo", number)
     assert objects(client) == {"report": [b"a", b"b"]}
+    store_object(client, "report", [b"c"])
+    assert "removed no current objects" in follower.restore(node, "--undo", follower.last())
+    assert objects(client) == {"report": [b"c"]}
 
 
 def test_an_undo_stops_at_a_limit_and_leaves_out_what_has_expired_or_is_back(env, follower):
