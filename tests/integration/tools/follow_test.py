@@ -81,8 +81,8 @@ def test_the_tool_leaves_a_node_that_has_no_leader_or_cannot_continue_the_archiv
     assert state(client, "OLD")["messages"] == 1 and follower.listing().count("Any time") == 1
 
 
-@pytest.mark.parametrize(("minutes", "restarts", "spans"), [(55, False, 1), (55, True, 1), (61, False, 2)])
-def test_a_node_keeps_its_log_for_an_absent_tool_for_an_hour(env, follower, minutes, restarts, spans):
+@pytest.mark.parametrize(("minutes", "spans"), [(55, 1), (61, 2)])
+def test_a_node_keeps_its_log_for_an_absent_tool_for_an_hour(env, follower, minutes, spans):
     # Only a node with a cluster port shows its log in /raftz.
     node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False).monitored().join([])
     injection.SkippedTime(node)
@@ -97,21 +97,21 @@ def test_a_node_keeps_its_log_for_an_absent_tool_for_an_hour(env, follower, minu
     follower.stop()
     eventually(lambda: node.json("/varz")["connections"] == 1, 30, "the end of the tool's last request")
     first, archived = log()["first_seq"], log()["last_seq"]
-    client = backups.restart(node) if restarts else client
     node.faults.skip(minutes * 60)
     for _ in range(600):  # A shorter log is not trimmed.
         client.js_pub("S", b"while the tool is absent")
     node.faults.skip(10, steps=10)  # The routine flush allows the trimming.
     # The backup's own flush already allows trimming up to the tool's position.
     trimmed = first if spans == 1 else archived + 1
-    eventually(lambda: restarts or log()["first_seq"] > trimmed, 30, "the trimming of the log")
+    eventually(lambda: log()["first_seq"] > trimmed, 30, "the trimming of the log")
     client.api("STREAM.PURGE.S")
     follower.start([node])
     eventually(lambda: "purge " in follower.listing() or follower.listing().count("Any time") > 1, 60, every=0.2)
     assert follower.listing().count("Any time") == spans
 
 
-def test_a_node_keeps_the_entries_that_a_killed_tool_would_lose(env):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_node_keeps_the_entries_that_a_killed_tool_would_lose(env, restarts):
     env.only_gannet()
     node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False).monitored().join([])
     injection.SkippedTime(node)
@@ -129,6 +129,9 @@ def test_a_node_keeps_the_entries_that_a_killed_tool_would_lose(env):
     for _ in range(600):  # A shorter log is not trimmed.
         client.js_pub("S", b"fetched, but not written")
     ask(*ask(), durable)
+    if restarts:
+        client.js_pub("S", b"after the note of that position")
+        backups.restart(node).js_pub("S", b"for the next flush")
     node.faults.skip(20, steps=20)  # The routine flush allows the trimming.
     eventually(lambda: first() > before, 30, "the trimming of the log")
     assert first() <= durable + 1
