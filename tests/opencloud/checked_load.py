@@ -155,10 +155,18 @@ class Load:
         first = max(info["delivered"]["stream_seq"] for info in self.consumers_before.values())
         activities = [each for worker in self.workers for each in cloud_user.activities(worker.folder)]
         files = {name for worker in self.workers for name in worker.files}
+        counts = self.cloud.deliveries.counts()
+        expected = [
+            (name, sequence)
+            for name, info in consumers.items()
+            if name in self.consumers_before
+            for sequence in range(first + 1, info["delivered"]["stream_seq"] + 1)
+        ]
         found = {
             "failed requests": self.failed_requests(),
             "deleted consumers": sorted(set(self.consumers_before) - set(consumers)),
-            "repeated deliveries": repeated_deliveries(self.consumers_before, consumers),
+            "repeated deliveries": [(*event, counts[event]) for event in expected if counts[event] > 1],
+            "missing deliveries": [event for event in expected if counts[event] == 0],
             "repeated activities": repeated([activity["id"] for activity in activities]),
             "files without an activity": sorted(files - set(map(cloud_user.name_in, activities))),
             "files that search misses": sorted(name for worker in self.workers for name in worker.unsearchable()),
@@ -180,13 +188,3 @@ class Load:
 
 def repeated(values: list[str]) -> list[str]:
     return [value for value, count in collections.Counter(values).items() if count > 1]
-
-
-def repeated_deliveries(before: dict[str, Any], after: dict[str, Any]) -> dict[str, int]:
-    """Counts from the consumers' infos, because a subscriber to deliveries or acks would take part in the traffic."""
-
-    def surplus(info: dict[str, Any]) -> int:
-        return info["delivered"]["consumer_seq"] - info["delivered"]["stream_seq"]
-
-    counts = {name: surplus(after[name]) - surplus(info) for name, info in before.items() if name in after}
-    return {name: count for name, count in counts.items() if count}

@@ -12,6 +12,7 @@ import monitoring
 import natsraw
 import opencloud_process
 import runner
+from delivery_capture import DeliveryCapture
 from live_updates import LiveUpdates
 from servers import Node, eventually
 
@@ -27,6 +28,7 @@ class Deployment:
         self.env = env
         self.hub = fronts.Hub(env, more="profile: ocis\n" + monitoring.ACCOUNTS)
         self.nodes = self.hub.nodes
+        self.deliveries = DeliveryCapture()
         self.front = self.new_front("front")
         self.opencloud = opencloud_process.all_services(env, self.front)
         self.updates: LiveUpdates | None = None
@@ -37,12 +39,15 @@ class Deployment:
     def __exit__(self, *_: object) -> None:
         if self.updates:
             self.updates.close()
+        self.deliveries.close()
         self.hub.close()
 
     def new_front(self, name: str) -> Node:
         """Returns a front that is not started yet."""
         addresses = (f"127.0.0.1:{cable.target}" for cable in self.hub.cables.values())
-        return self.env.server(name=name, start=False).configure(fronts.front_config(addresses))
+        front = self.env.server(name=name, start=False).configure(fronts.front_config(addresses))
+        self.deliveries.watch(front.port)
+        return front
 
     def start(self) -> "Deployment":
         self.nodes.start().wait_jetstream()

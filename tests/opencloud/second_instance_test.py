@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+import cloud_user
 import fronts
 import opencloud_process
 from checked_load import Load
@@ -33,6 +34,11 @@ def test_requests_avoid_a_lost_instance(cloud, silent):
             else:
                 services.kill()
             eventually(lambda: withdrawn_keys(cloud) >= len(SERVICES), 20, "the withdrawals", every=0.2)
+        for _ in range(10):  # OpenCloud picks an instance at random.
+            cloud_user.listing(load.workers[0].folder)
+        with load.outage():
+            # Calls that were on their way to a silent instance hang until its connections end.
+            Cluster([front, *services]).kill()
         load.advance()
     # The lost instance may have stored an event without acknowledging it, or the reverse.
     load.check("repeated deliveries", "events that the history lacks")
