@@ -16,6 +16,8 @@ from servers import eventually
 
 USERS = 3
 FILE_BYTES = (0, 200, 3000, 20_000, 250_000)
+# OpenCloud's services acknowledge an event before they work on it, and drop it if one of their own calls fails.
+DROPPED_WORK = ("files without an activity", "files that search misses", "events that the history lacks")
 
 
 class Failure(NamedTuple):

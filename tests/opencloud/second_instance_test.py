@@ -7,7 +7,7 @@ import pytest
 import cloud_user
 import fronts
 import opencloud_process
-from checked_load import Load
+from checked_load import DROPPED_WORK, Load
 from servers import Cluster, eventually
 
 # The gateway and the users service answer requests. The event history takes its share of the events.
@@ -40,5 +40,5 @@ def test_requests_avoid_a_lost_instance(cloud, silent):
             # Calls that were on their way to a silent instance hang until its connections end.
             Cluster([front, *services]).kill()
         load.advance()
-    # The lost instance may have stored an event without acknowledging it, or the reverse.
-    load.check("repeated deliveries", "events that the history lacks")
+    # The lost instance's unacknowledged events must come again, and the calls to it fail.
+    load.check("repeated deliveries", *DROPPED_WORK)
