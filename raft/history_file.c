@@ -111,7 +111,7 @@ void group_history_store(struct group *g, const struct history_file *f)
     if (rc != 0)
         LOG_CODE(ERR, LOG_FILE_FAILED,
                  "Cannot write %s/" RECORD ": %s. A restart would forget what this node has "
-                                           "learned of a salvage; check the volume",
+                 "learned of a salvage; check the volume",
                  g->o.dir, err_text(rc));
     g->history = *f;
 }

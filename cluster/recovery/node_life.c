@@ -301,7 +301,7 @@ static void cleanup_run(struct env_job *job)
         quarantine_space_trim(q);
         return;
     }
-    uint64_t aside = quarantine_bytes(q);
+    uint64_t aside = quarantine_space_spare(q);
     if (aside >= c->bytes) {
         quarantine_space_free(q, c->bytes);
         return;
@@ -534,7 +534,6 @@ void node_life_check(struct node_life *l, struct group *g, node_id self, log_ind
     check_joined(l, g, self, true);
     check_unoffered(l, g);
     check_boots(l, g, self, flushed);
-    /* What a single node has quarantined came from a salvage, and goes only when space is low. */
     bool trim_due = env_mono(l->env).ns >= l->cleanup.due.ns;
     if (trim_due && has_copies(l) && group_leader(g) != 0) node_life_trim(l);
 }

@@ -20,6 +20,7 @@
 #define FAILING "failing" /* A mark that is being written. Earlier versions counted errors in it. */
 #define RESTORING "restoring"
 #define CONFIRMED "confirmed"
+#define SALVAGED "salvaged"
 #define ASIDE "damaged-"
 #define TEXT_BYTES 1100
 
@@ -267,7 +268,10 @@ static int make_aside(struct quarantine *q, char to[QUARANTINE_PATH_BYTES])
     char name[QUARANTINE_NAME_BYTES];
     quarantine_new_name(q, ASIDE, name);
     quarantine_path(q->dir, name, to);
-    return q->env->ops->mkdir(q->env, to);
+    int rc = q->env->ops->mkdir(q->env, to);
+    if (rc != 0 || !q->salvages) return rc;
+    rc = write_mark(q->env, to, CONFIRMED, ""); /* Empty marks need no space. */
+    return rc == 0 ? write_mark(q->env, to, SALVAGED, "") : rc;
 }
 
 int quarantine_set_aside(struct quarantine *q, const char *name)
@@ -375,6 +379,13 @@ int quarantine_list(const struct quarantine *q, struct names *out)
     int rc = q->env->ops->dir_list(q->env, q->dir, note_aside, out);
     if (out->count > 1) qsort(out->at, out->count, sizeof *out->at, array_compare_strings);
     return rc;
+}
+
+bool quarantine_is_salvaged(const struct quarantine *q, const char *name)
+{
+    char path[QUARANTINE_PATH_BYTES];
+    quarantine_path(q->dir, name, path);
+    return probe(q->env, path, SALVAGED) != E_NOTFOUND;
 }
 
 size_t quarantine_count(const struct quarantine *q)

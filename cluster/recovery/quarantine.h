@@ -12,7 +12,8 @@
  *     restoring/        a quarantined store or a salvaged log that is being put in place
  *     replaced-<time>/  an intact store that gave way to another history (replaced.h)
  *     damaged-<time>/   a quarantined store. It holds the file `confirmed` unless an earlier
- * version moved it there, which did so after mere I/O errors, too
+ * version moved it there, which did so after mere I/O errors, too. With the file `salvaged` it is
+ * never deleted
  *
  * Version 0.1.0 refuses a folder with names that it does not know, but ignores them in log/. New
  * files therefore go there.
@@ -59,6 +60,7 @@ struct quarantine {
     struct env *env;
     char dir[QUARANTINE_DIR_BYTES]; /* <store_dir>/jetstream */
     bool copies;                    /* Other nodes have this node's data. */
+    bool salvages;                  /* What is set aside may be the only copy, and is kept. */
     void (*restart)(void *ctx);     /* Restarts the process; may return. NULL: not possible. */
     void *ctx;
 
@@ -112,6 +114,8 @@ void quarantine_new_name(struct quarantine *q, const char *prefix, char out[QUAR
 NODISCARD int quarantine_set_aside(struct quarantine *q, const char *name);
 /* Lists the quarantine folders, oldest first. Thread: any. */
 NODISCARD int quarantine_list(const struct quarantine *q, struct names *out);
+/* Returns true if `gannet salvage` has made this quarantine folder. Thread: any. */
+bool quarantine_is_salvaged(const struct quarantine *q, const char *name);
 /* Returns the number of quarantine folders. Thread: any. */
 size_t quarantine_count(const struct quarantine *q);
 /* Returns their size (quarantine_space.c). Thread: a worker. */

@@ -38,16 +38,39 @@ uint64_t quarantine_space_of(const struct quarantine *q, const char *name)
     return walk(q, name, false);
 }
 
-uint64_t quarantine_bytes(const struct quarantine *q)
+/* Lists the quarantined stores that may be deleted, oldest first. */
+static int list_spare(const struct quarantine *q, struct names *out)
+{
+    struct names all = {0};
+    int rc = quarantine_list(q, &all);
+    for (size_t i = 0; rc == 0 && i < all.count; i++) {
+        if (!quarantine_is_salvaged(q, all.at[i])) names_add(out, all.at[i]);
+    }
+    names_free(&all);
+    return rc;
+}
+
+static uint64_t bytes_of(const struct quarantine *q,
+                         int (*list)(const struct quarantine *, struct names *))
 {
     struct names aside = {0};
     uint64_t bytes = 0;
-    int rc = quarantine_list(q, &aside);
+    int rc = list(q, &aside);
     for (size_t i = 0; rc == 0 && i < aside.count; i++) {
         bytes += walk(q, aside.at[i], false);
     }
     names_free(&aside);
     return bytes;
+}
+
+uint64_t quarantine_space_spare(const struct quarantine *q)
+{
+    return bytes_of(q, list_spare);
+}
+
+uint64_t quarantine_bytes(const struct quarantine *q)
+{
+    return bytes_of(q, quarantine_list);
 }
 
 void quarantine_space_delete(const struct quarantine *q, const char *name)
@@ -65,7 +88,7 @@ void quarantine_space_free(const struct quarantine *q, uint64_t bytes)
 {
     struct names aside = {0};
     uint64_t freed = 0;
-    int rc = quarantine_list(q, &aside);
+    int rc = list_spare(q, &aside);
     for (size_t i = 0; rc == 0 && i < aside.count && freed < bytes; i++) {
         freed += delete_aside(q, aside.at[i], "a peer's checkpoint needs the space");
     }
@@ -84,7 +107,7 @@ static bool space_is_needed(const struct quarantine *q, const char *name)
 void quarantine_space_trim(const struct quarantine *q)
 {
     struct names aside = {0};
-    int rc = quarantine_list(q, &aside);
+    int rc = list_spare(q, &aside);
     for (size_t i = 0; rc == 0 && i < aside.count; i++) {
         if (aside.count - i > QUARANTINE_KEPT) {
             (void)delete_aside(q, aside.at[i], "only the newest two are kept");

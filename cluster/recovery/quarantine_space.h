@@ -9,6 +9,9 @@
 
 /* Returns the size of one entry of the folder, such as "data". */
 uint64_t quarantine_space_of(const struct quarantine *q, const char *name);
+/* Returns the size of the quarantined stores that the calls below may delete: all that no salvage
+ * has made. */
+uint64_t quarantine_space_spare(const struct quarantine *q);
 /* Deletes one entry of the folder, if it is there. */
 void quarantine_space_delete(const struct quarantine *q, const char *name);
 /* Deletes quarantined stores, oldest first, until they have freed `bytes` or none is left. */

@@ -13,8 +13,35 @@
 #include "store/base/logger.h"
 
 #define MEMBERS_MAX ((size_t)LIMIT_VOTERS * 2)
+#define WITNESS_NS (100 * NS_PER_MS) /* The least time between two writes. */
 
 /* ---- the witness ---- */
+
+static void write_run(struct env_job *job)
+{
+    struct node *n = CONTAINER_OF(job, struct node, history.job);
+    char dir[QUARANTINE_PATH_BYTES];
+    quarantine_path(n->life.quarantine.dir, "log", dir);
+    if (history_file_store_witness(n->o.env, dir, &n->history.writing) != 0)
+        n->history.writing.index = 0; /* The next check tries again. */
+}
+
+static void write_done(struct env_job *job)
+{
+    CONTAINER_OF(job, struct node_history, job)->busy = false;
+}
+
+static void write_witness(struct node *n)
+{
+    struct node_history *h = &n->history;
+    if (h->busy || h->writing.index == h->witness.index) return;
+    if (h->worker == NULL) h->worker = n->o.env->ops->worker_new(n->o.env, "witness");
+    h->busy = true;
+    h->write_due.ns = env_mono(n->o.env).ns + WITNESS_NS;
+    h->writing = h->witness;
+    h->job = (struct env_job){.run = write_run, .done = write_done};
+    env_submit(n->o.env, h->worker, &h->job);
+}
 
 int node_history_open(struct node *n, const char *log_dir)
 {
@@ -52,46 +79,28 @@ static void note_use(struct node *n)
     group_history_store(n->group, &f);
 }
 
-void node_history_applied(struct node *n, log_index index, log_term term, struct slice payload)
+static void note_term(struct node_history *h, log_index index, log_term term, struct slice payload)
 {
-    struct history_witness *w = &n->history.witness;
-    if (payload.bytes != 0) note_use(n);
-    if (!n->o.clustered) return;
-    if (index > w->index) {
-        w->index = index;
-        w->term = term;
-    }
-    if (payload.bytes == 0 || term <= n->history.command_term) return;
-    n->history.command_term = term;
+    struct history_witness *w = &h->witness;
+    h->command_term = term;
     if (w->count != 0 && w->terms[w->count - 1].term >= term) return; /* The log is replayed. */
     if (w->count == HISTORY_TERMS) memmove(w->terms, w->terms + 1, --w->count * sizeof *w->terms);
     w->terms[w->count++] =
         (struct history_term){index, term, XXH3_64bits(payload.at, payload.bytes)};
 }
 
-static void write_run(struct env_job *job)
-{
-    struct node *n = CONTAINER_OF(job, struct node, history.job);
-    char dir[QUARANTINE_PATH_BYTES];
-    quarantine_path(n->life.quarantine.dir, "log", dir);
-    if (history_file_store_witness(n->o.env, dir, &n->history.writing) != 0)
-        n->history.writing.index = 0; /* The next check tries again. */
-}
-
-static void write_done(struct env_job *job)
-{
-    CONTAINER_OF(job, struct node_history, job)->busy = false;
-}
-
-static void write_witness(struct node *n)
+void node_history_applied(struct node *n, log_index index, log_term term, struct slice payload)
 {
     struct node_history *h = &n->history;
-    if (h->busy || h->writing.index == h->witness.index) return;
-    if (h->worker == NULL) h->worker = n->o.env->ops->worker_new(n->o.env, "witness");
-    h->busy = true;
-    h->writing = h->witness;
-    h->job = (struct env_job){.run = write_run, .done = write_done};
-    env_submit(n->o.env, h->worker, &h->job);
+    if (index > h->witness.index) {
+        h->witness.index = index;
+        h->witness.term = term;
+    }
+    if (payload.bytes == 0 || n->group == NULL) return;
+    note_use(n);
+    if (term > h->command_term) note_term(h, index, term, payload);
+    if (n->o.clustered && !n->stopping && env_mono(n->o.env).ns >= h->write_due.ns)
+        write_witness(n);
 }
 
 /* ---- this node's facts ---- */

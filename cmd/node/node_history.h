@@ -20,6 +20,7 @@ struct node_history {
     struct env_worker *worker;
     struct env_job job;
     struct history_witness writing;
+    struct mono write_due;
     bool busy;
 };
 

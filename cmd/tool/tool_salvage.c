@@ -397,6 +397,7 @@ int tool_salvage(int argc, char **argv)
     if (!read_words(&j, argc, argv, &dir) || !tool_wait_start(&wait)) return EXIT_USAGE;
     j.env = env_uv_new();
     quarantine_init(&j.quarantine, j.env, dir);
+    j.quarantine.salvages = true;
     snprintf(j.log_dir, sizeof j.log_dir, "%s/log", j.quarantine.dir);
     snprintf(j.data_dir, sizeof j.data_dir, "%s/data", j.quarantine.dir);
     if (!wait_until_free(j.quarantine.dir, &wait)) {

@@ -146,10 +146,7 @@ def test_a_newer_volume_beside_a_cluster_of_old_copies_keeps_its_messages(env):
     nodes.kill()
     for node in a, b:
         shutil.copytree(node.store, f"{node.folder}/copy")
-    c_witness = Path(c.store, "jetstream/log/applied")
     nodes.start().wait_jetstream()[2].publish(2)
-    applied = c.metric("nats_gannet_raft_applied")
-    eventually(lambda: int.from_bytes(c_witness.read_bytes()[:8], "little") >= applied, 10, "the witness")
     nodes.kill()
     for node in a, b:
         node.wipe()

@@ -143,6 +143,18 @@ static void only_a_mark_with_evidence_counts_as_corruption(void **state)
     }
 }
 
+static void what_a_salvage_set_aside_is_never_deleted(void **state)
+{
+    (void)state;
+    rig.q.salvages = true;
+    assert_int_equal(quarantine_set_aside(&rig.q, "log"), 0);
+    rig.q.salvages = false;
+    assert_int_equal(quarantine_set_aside(&rig.q, "data"), 0);
+    quarantine_space_free(&rig.q, UINT64_MAX);
+    assert_int_equal(quarantine_count(&rig.q), 1);
+    assert_int_equal(quarantine_space_spare(&rig.q), 0);
+}
+
 static void a_move_that_was_cut_short_is_gone_on_with(void **state)
 {
     (void)state;
@@ -268,6 +280,7 @@ int main(void)
         TEST(marks_that_cannot_be_read_fail_the_start),
         TEST(only_a_mark_with_evidence_counts_as_corruption),
         TEST(a_move_that_was_cut_short_is_gone_on_with),
+        TEST(what_a_salvage_set_aside_is_never_deleted),
         TEST(damage_while_it_is_filled_is_not_met_at_each_start),
         TEST(who_was_removed_may_be_taken_back),
         TEST(the_newest_two_are_kept_while_there_is_space),
