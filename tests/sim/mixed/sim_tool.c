@@ -17,6 +17,7 @@
 #include "cmd/tool/backup/backup_tools.h"
 #include "cmd/tool/backup/follow_log.h"
 #include "cmd/tool/backup/follow_replay.h"
+#include "cmd/tool/backup/typed_time.h"
 #include "cmd/tool/tools.h"
 #include "store/state/state.h"
 
@@ -354,7 +355,7 @@ void sim_tool_restore(struct js_world *w, unsigned node, uint64_t until_ns)
     char until[64];
     char *argv[] = {dir_flag, tool.dir, server_flag, url, until_flag, until, NULL};
     snprintf(until, sizeof until, "%s",
-             follow_replay_time(&arena, SIM_WALL_START_NS + (int64_t)until_ns));
+             typed_time_text(&arena, SIM_WALL_START_NS + (int64_t)until_ns));
     arena_free(&arena);
     begin_tool(w, node);
     set_keys(JS_KEY);
