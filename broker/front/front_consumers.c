@@ -41,7 +41,9 @@ void front_consumers_beat(struct hub_link *h)
     for (size_t n = 0; n < s->consumer_count && n < BEAT_CONSUMERS; n++) {
         uint32_t id = s->consumers[h->next_consumer++ % s->consumer_count];
         const struct consumer *c = state_consumer_by_id(e->o.state, id);
-        if (c == NULL || !session_may_list(c) || (c->engine != NULL && !is_used(h, c->engine)))
-            front_interest_set(e, h->epoch, id, false);
+        struct js_consumer *jc = c == NULL ? NULL : c->engine;
+        if (jc != NULL && session_may_list(c) && is_used(h, jc)) continue;
+        if (jc != NULL) jc->client.puller.session = 0; /* The next pull adds it again. */
+        front_interest_set(e, h->epoch, id, false);
     }
 }

@@ -15,20 +15,24 @@ void front_interest_set(struct engine *e,
     propose_close(e->o.group, NULL);
 }
 
-static void add(const struct js_consumer *jc, const struct front_epoch *epoch)
+/* With `anew` it also adds a listed consumer, whose removal may be on its way through the log. */
+static void add(const struct js_consumer *jc, const struct front_epoch *epoch, bool anew)
 {
     struct engine *e = jc->engine;
     const struct session *s = map_get_u64(&session_all(e->o.state)->by_id, epoch->session);
     if (epoch->holder == 0 || epoch->said_bye || e->leader == 0) return;
     if (s == NULL || s->epoch != epoch->number) return;
-    if (session_may_add(e->o.state, s, jc->consumer))
+    anew = anew && state_level(e->o.state) >= LEVEL_FRONT_INTEREST;
+    if (anew || session_may_add(e->o.state, s, jc->consumer))
         front_interest_set(e, epoch, jc->consumer->id, true);
 }
 
 void front_interest_pulled(struct js_consumer *jc, const struct front_request *request)
 {
-    jc->client.puller = (struct js_puller){request->epoch->session, request->channel};
-    add(jc, request->epoch);
+    const struct js_puller puller = {request->epoch->session, request->channel};
+    bool anew = session_may_list(jc->consumer) && jc->client.puller.session == 0;
+    jc->client.puller = puller;
+    add(jc, request->epoch, anew);
 }
 
 /* Returns the front of this node that has the push consumer's subscriber number *index, and moves
@@ -49,12 +53,12 @@ static const struct front_epoch *next_front(const struct js_consumer *jc, uint64
     return epoch;
 }
 
-void front_interest_look(const struct js_consumer *jc)
+void front_interest_look(const struct js_consumer *jc, bool changed)
 {
     const struct front_epoch *epoch;
     if (jc->engine->holders.count == 0 || !jc->bound || !session_may_list(jc->consumer)) return;
     for (uint64_t index = 0; (epoch = next_front(jc, &index)) != NULL;)
-        add(jc, epoch);
+        add(jc, epoch, changed);
 }
 
 bool front_interest_listens(const struct js_consumer *jc, const struct front_epoch *epoch)

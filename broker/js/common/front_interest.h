@@ -10,8 +10,9 @@
 
 /* Adds a pull consumer to the session of the front that has sent this pull. */
 void front_interest_pulled(struct js_consumer *jc, const struct front_request *request);
-/* Adds a push consumer to the sessions of those fronts of this node that have its subscribers. */
-void front_interest_look(const struct js_consumer *jc);
+/* Adds a push consumer to the sessions of those fronts of this node that have its subscribers.
+ * `changed`: a subscriber may just have come. */
+void front_interest_look(const struct js_consumer *jc, bool changed);
 /* Returns whether the front has a subscriber of the push consumer. */
 bool front_interest_listens(const struct js_consumer *jc, const struct front_epoch *epoch);
 /* Proposes that the session lists the consumer, or no longer does. */

@@ -147,7 +147,7 @@ static void push_changed(struct router_watch *w)
     if (bound && (!jc->bound || push_sender(jc) != jc->engine->o.self))
         jc->flow = (struct js_flow){.window = PUSH_WINDOW_MIN};
     jc->bound = bound;
-    front_interest_look(jc);
+    front_interest_look(jc, true);
     if (jc->client.paused) receivers_drained(jc->engine->o.router);
     jc->active = env_mono(jc->engine->o.env);
     clockwork_idle_arm(jc);
@@ -283,7 +283,7 @@ void push_told(struct js_consumer *jc, bool behind)
 void push_tick(struct js_consumer *jc)
 {
     if (!jc->push) return;
-    front_interest_look(jc);
+    front_interest_look(jc, false);
     push_sent_all(jc);
     uint64_t since_ns = jc->flow.behind.ns;
     if (since_ns != 0 && env_mono(jc->engine->o.env).ns - since_ns > PUSH_BEHIND_NS)
@@ -412,7 +412,7 @@ void push_open(struct js_consumer *jc)
     jc->leader.rate_at.ns = jc->client.sent_at.ns = now;
     jc->leader.rate_budget = 0;
     jc->bound = push_bound(jc);
-    front_interest_look(jc);
+    front_interest_look(jc, false);
     jc->leader.skip_due = jc->bound;
     jc->client.heartbeat.cb = push_heartbeat;
     if (c->idle_heartbeat_ns > 0)

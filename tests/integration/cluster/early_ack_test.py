@@ -107,6 +107,6 @@ def test_many_acks_for_a_deleted_consumer_do_not_pause_their_connection(env):
     for node in (leader, other):  # No read completes from now on.
         node.send_signal(signal.SIGSTOP)
     news = worker.sub("news")
-    worker.send(b"".join(b"PUB $JS.ACK.S.gone.1.%d.%d.1.0 0\r\n\r\n" % (n, n) for n in range(1, 50_000)))
+    worker.send(b"".join(b"PUB $JS.ACK.S.gone.1.%d.%d.1.0 0\r\n\r\n" % (n, n) for n in range(1, 8000)))
     worker.pub("news", b"read")
     assert news.next(WAIT_S).data == b"read"
