@@ -135,6 +135,7 @@ static void open_router(struct broker *b)
 {
     struct router_options ro = {.env = b->o->env,
                                 .self = b->parts.self,
+                                .unacked_bytes = b->o->memory_budget / 4,
                                 .interest = peers_tell_interest,
                                 .relay = b->parts.cluster != NULL ? peers_relay : NULL,
                                 .stays = peers_stays,

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "store/base/map.h"
 #include "store/base/slice.h"
 #include "store/base/units.h"
 
@@ -16,6 +17,12 @@ struct ack_subject {
 };
 /* $JS.ACK with 9 tokens, or with domain and account hash, 11 or 12. False: neither. */
 bool ack_subject_parse(struct text subject, struct ack_subject *out);
+
+/* Returns the number by which a front and its hub know a consumer. */
+static inline uint64_t ack_subject_consumer_key(struct text stream, struct text consumer)
+{
+    return map_hash(map_hash(0, stream), consumer);
+}
 
 enum ack_payload {
     ACK_PAYLOAD_ACK,

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "broker/client/conn_sender.h"
-#include "broker/client/slow_receiver.h"
 #include "broker/core/refusals.h"
 #include "cluster/net/sock_proxy.h"
 #include "cluster/net/sock_tls.h"
@@ -357,7 +356,6 @@ void conn_free(struct conn *c)
     if (c->kind != NULL) c->kind->freed(c);
     l->link_count -= c->kind != NULL;
     buffers_leave(c);
-    slow_receiver_free(c);
     list_remove(&c->ahead.closed.node);
     slice_release(&c->rest);
     map_free(&c->by_sid);

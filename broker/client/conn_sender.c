@@ -3,8 +3,7 @@
 
 #include "broker/account/subject.h"
 #include "broker/client/conn.h"
-#include "broker/client/slow_receiver.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 
 void conn_sender_count(struct conn *c, const struct message *m, bool admitted)
 {
@@ -14,7 +13,6 @@ void conn_sender_count(struct conn *c, const struct message *m, bool admitted)
     c->listener->stats.in_msgs++;
     c->listener->stats.in_bytes += bytes;
     if (admitted && m->reply.bytes != 0 && m->deliver.bytes == 0) c->asked = true;
-    slow_receiver_published(c->sender->conn, m);
     /* Reports must not take a link's allowance from the acks that they stand in for. */
     if (c->sender->kind == SENDER_CLIENT || !slow_report_is(m)) shares_limit(c, bytes);
 }

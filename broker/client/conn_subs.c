@@ -7,10 +7,10 @@
 #include "broker/auth/backup_right.h"
 #include "broker/auth/callout/callout.h"
 #include "broker/client/conn.h"
-#include "broker/client/slow_receiver.h"
 #include "broker/core/refusals.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/core/trace.h"
+#include "broker/core/worker.h"
 #include "store/base/logger.h"
 
 #define SUB_WORK 4      /* Of adding or dropping a subscription. */
@@ -160,15 +160,28 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
     uint64_t pending_max = c->listener->o.broker->max_pending;
     if ((c->out.bytes > pending_max / 4 * 3 || buffers_crowded(c)) && sender_conn(m->from) != c)
         sender_stall(m->from, 0);
-    if (m->receiver != NULL) {
-        *m->receiver = c->sender;
-        c->sender->rate_limited = shares_is_limited(c);
-    }
     /* A grant overrides the deny lists, and any client can choose a reply subject. */
     struct reply_grants *grants = c->sender->grants;
     if (grants != NULL && m->reply.bytes != 0 && !text_equal(m->reply, TEXT(CALLOUT_SUBJECT)) &&
         (!c->without_backup || !backup_right_covers(m->reply))) {
         reply_grants_add(grants, m->reply, c->sender->rights, env_mono(c->listener->o.env));
+    }
+}
+
+/* A client that may not acknowledge is no worker, but the message has not missed its client. */
+static void offer_as_worker(const struct sub *sub, const struct message *m)
+{
+    struct sender *s = sub->conn->sender;
+    struct worker w = {.sender = s,
+                       .key = sub->key,
+                       .rank = worker_rank_of(m, sub->looks_on, sub->queue),
+                       .limited = shares_is_limited(sub->conn)};
+    if (sub->key == m->member) w.rank = WORKER_MEMBER;
+    bool listed = w.rank != WORKER_ONLOOKER && (w.limited || m->search->wanted);
+    if (listed && s->grants == NULL && !permissions_publish(s->rights, m->reply)) {
+        m->search->taken = true;
+    } else {
+        worker_offer(m->search, w);
     }
 }
 
@@ -196,7 +209,7 @@ static bool sub_deliver(struct sub *sub, const struct message *m)
     size_t room = m->subject.bytes + s->sid.bytes + m->reply.bytes + conn_payload_room(c, m);
     uint8_t *to = outq_room(&c->out, room);
     conn_put_payload(c, put_line(to, s, m), m);
-    slow_receiver_delivered(c, sub, m);
+    if (m->search != NULL) offer_as_worker(sub, m);
     if (c->listener->watcher != NULL) c->listener->watcher->sent(c->listener->watcher, c, m);
     sub->sid_msgs++;
     if (sub->max_msgs != 0 && sub->sid_msgs >= sub->max_msgs) sub_drop(c, s);
@@ -231,6 +244,7 @@ static struct conn_sub *sub_new(struct conn *c, const struct parser_op *op)
     s->sub.account = c->account;
     s->sub.kind = SUB_CLIENT;
     s->sub.conn = c;
+    s->sub.key = router_sub_key(c->cid, s->sid);
     s->sub.deliver = sub_deliver;
     s->sub.has_room = sub_has_room;
     return s;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/client/conn.h"
-#include "broker/client/slow_receiver.h"
+#include "broker/core/unacked/unacked.h"
 
 /* What a connection, and all of an account, may add to a long queue before it is held. */
 #define CROWD_BYTES KIB(16)
@@ -191,9 +191,11 @@ void shares_limit(struct conn *c, size_t bytes)
     }
     if (until_ns == now_ns) return;
     c->account->rate_pauses++;
-    struct mono *slowed_until = &c->sender->login->slowed_until;
-    if (slowed_until->ns < until_ns) slowed_until->ns = until_ns;
-    slow_receiver_paused(c->sender->conn);
+    struct sender *link = c->sender->login;
+    if (c->sender->slowed_until.ns < until_ns) c->sender->slowed_until.ns = until_ns;
+    if (link != c->sender && link->channel_slowed_until.ns < until_ns)
+        link->channel_slowed_until.ns = until_ns;
+    unacked_foreign_slowed(router_unacked(c->listener->o.router));
     c->paused |= CONN_PAUSE_RATE;
     wheel_start(c->listener->wheel, &c->share.rate, (struct mono){until_ns});
 }

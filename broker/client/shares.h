@@ -26,8 +26,6 @@ struct conn_share {
     bool lifted;             /* See shares_lift. */
     bool behind;             /* The hub has read far ahead on this leaf link (conn_ahead.h). */
     struct mono free_until;  /* See shares_lift_link. */
-    /* The deliveries from other servers (slow_receiver.h); NULL if there were none. */
-    struct slow_receiver *receiver;
 };
 
 struct shares {

@@ -12,7 +12,7 @@
 #include "broker/core/imports_impl.h"
 #include "broker/core/latency.h"
 #include "broker/core/request_info.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/core/trace.h"
 #include "store/base/limits.h"
 #include "store/base/map.h"

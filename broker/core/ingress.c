@@ -10,8 +10,9 @@
 #include "broker/core/js_domain.h"
 #include "broker/core/mappings.h"
 #include "broker/core/request_info.h"
-#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
+#include "broker/core/unacked/slow_report.h"
+#include "broker/core/unacked/unacked.h"
 #include "store/base/env.h"
 
 #define SHOWN_BYTES 1024 /* Of a subject in a refusal. */
@@ -226,6 +227,21 @@ static size_t route(struct entry *e)
     return 1;
 }
 
+/* Routes a message, and keeps the lists of other servers' deliveries (unacked/unacked.h). */
+static size_t route_and_list(struct entry *e)
+{
+    struct unacked_lists *lists = router_unacked(e->in->router);
+    struct worker_search search = {0};
+    struct message *m = &e->m;
+    if (sender_is_local(m->from)) unacked_foreign_acked(lists, m);
+    if (m->from->kind == SENDER_CLIENT || !text_starts(m->reply, TEXT("$JS.ACK."))) return route(e);
+    if (m->search == NULL) m->search = &search;
+    size_t receivers = route(e);
+    unacked_foreign_delivered(lists, m);
+    m->search = NULL;
+    return receivers;
+}
+
 static void answer_nobody(const struct entry *e)
 {
     const struct router_inbound *inbound = e->arrival->inbound;
@@ -266,7 +282,7 @@ void ingress_publish(const struct ingress *in,
     if (e.refusal == NULL && wanted) {
         bool binds = e.way->server && m->header.bytes != 0 && !m->account->system;
         struct slice bound = binds ? request_info_bind(&e.m) : (struct slice){0};
-        if (route(&e) == 0) answer_nobody(&e);
+        if (route_and_list(&e) == 0) answer_nobody(&e);
         slice_release(&bound);
     } else if (is_mapped(&e)) {
         trace_moved(e.m.trace, "sm", NULL, (struct text){0}, e.to);

@@ -5,8 +5,8 @@
  * ingress.c has the intended differences between the kinds of senders. Only what this node says
  * itself, such as JetStream's answers and deliveries, goes to router_publish directly.
  *
- * It allocates nothing, except for a trace and to replace a link's Nats-Request-Info. Thread: loop.
- */
+ * It allocates nothing, except for a trace, to replace a link's Nats-Request-Info, and when a list
+ * of unacknowledged deliveries grows. Thread: loop. */
 #pragma once
 
 #include "broker/core/broker_options.h"

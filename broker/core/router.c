@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "broker/core/router_impl.h"
+#include "broker/core/unacked/unacked.h"
 #include "store/base/array.h"
 
 /* A queue group that goes to a peer. */
@@ -30,6 +31,7 @@ struct router *router_new(const struct router_options *o)
     list_init(&r->in_use);
     list_init(&r->due);
     receivers_init(r);
+    r->unacked = unacked_lists_new(o->env, r, router_publish, o->unacked_bytes);
     r->due_defer.cb = router_due;
     return r;
 }
@@ -52,6 +54,7 @@ void router_free(struct router *r)
     CHECK(list_empty(&r->in_use));
     list_remove(&r->due_defer.node);
     receivers_free(r);
+    unacked_lists_free(r->unacked);
     LIST_DRAIN (struct account_router, ar, &r->accounts, in_router) {
         subject_cache_free(&ar->cache);
         subject_trie_free(&ar->trie);
@@ -212,25 +215,27 @@ static bool sub_hidden(const struct sub *s)
     return s->kind == SUB_INTERNAL || s->kind == SUB_ENGINE;
 }
 
-static bool offer(struct router *r, struct sub *s, const struct message *msg)
+struct unacked_lists *router_unacked(const struct router *r)
 {
-    if (s->kind == SUB_CLIENT) r->receiver = (uintptr_t)s;
-    return s->deliver(s, msg);
+    return r->unacked;
 }
 
-uintptr_t router_receiver(const struct router *r)
+/* A connection offers itself as the worker, and an import passes the search on. */
+static bool offer(struct sub *s, const struct message *msg)
 {
-    return r->receiver;
+    if (msg->search == NULL || s->conn != NULL || s->interest != NULL) return s->deliver(s, msg);
+    bool delivered = s->deliver(s, msg);
+    msg->search->taken |= delivered;
+    return delivered;
 }
 
-static size_t
-router_plain(struct router *r, struct matches *m, const struct message *msg, bool routed)
+static size_t router_plain(struct matches *m, const struct message *msg, bool routed)
 {
     size_t delivered = 0;
     for (size_t i = 0; i < m->sub_count; i++) {
         struct sub *s = m->subs[i];
         if (s == NULL || (routed && sub_hidden(s))) continue;
-        if (offer(r, s, msg)) delivered++;
+        if (offer(s, msg)) delivered++;
     }
     return delivered;
 }
@@ -244,7 +249,7 @@ router_plain_inbound(struct matches *m, const struct message *msg, const struct 
         if (s != NULL && s->deliver_inbound != NULL) {
             delivered += s->deliver_inbound(s, msg, in);
         } else if (s != NULL && (in->shared || !sub_hidden(s))) {
-            delivered += s->deliver(s, msg);
+            delivered += offer(s, msg);
         }
     }
     return delivered;
@@ -259,6 +264,10 @@ static bool router_member(struct router *r,
 {
     if (g->member_count == 0) return false;
     uint32_t at = router_random(r, g->member_count), first = g->member_first;
+    for (uint32_t i = 0; msg->member != 0 && i < g->member_count; i++) {
+        struct sub *s = m->members[first + i];
+        if (s != NULL && s->key == msg->member && offer(s, msg)) return true;
+    }
     /* A consumer's delivery first tries the members that have room, and then all. */
     uint32_t choosy = msg->deliver.bytes != 0 ? g->member_count : 0;
     for (uint32_t i = 0; i < choosy + g->member_count; i++) {
@@ -266,7 +275,7 @@ static bool router_member(struct router *r,
         if (++at == g->member_count) at = 0;
         if (s == NULL || (routed && sub_hidden(s))) continue;
         if (choosy != 0 && (i < choosy) != (s->has_room == NULL || s->has_room(s))) continue;
-        if (offer(r, s, msg)) return true;
+        if (offer(s, msg)) return true;
     }
     return false;
 }
@@ -315,12 +324,25 @@ router_pick_peer(struct router *r, const struct matches *m, const struct match_g
     return peers[0].node;
 }
 
+/* `plain` has the peer's plain subscriptions, or is NULL. */
+static void
+offer_peer(const struct message *msg, const struct trie_peer *plain, const struct text *queues, size_t count)
+{
+    struct worker peer = {.rank = WORKER_ONLOOKER};
+    if (plain != NULL) peer.rank = worker_rank_of(msg, plain->looks_on, (struct text){0});
+    for (size_t i = 0; i < count; i++) {
+        enum worker_rank rank = worker_rank_of(msg, false, queues[i]);
+        if (rank > peer.rank) peer.rank = rank;
+    }
+    worker_offer(msg->search, peer);
+}
+
 /* All that one peer gets of this message, in one call; its choices are done then. */
 static void router_relay(struct router *r,
                          const struct matches *m,
                          const struct message *msg,
                          node_id peer,
-                         bool plain,
+                         const struct trie_peer *plain,
                          size_t base)
 {
     size_t count = 0;
@@ -331,7 +353,8 @@ static void router_relay(struct router *r,
         r->queues[count++] = r->choices[i].alone ? ROUTER_ENGINE_ALONE : queue;
         r->choices[i].peer = 0;
     }
-    r->o.relay(r->o.ctx, peer, msg, plain, r->queues, count);
+    if (msg->search != NULL) offer_peer(msg, plain, r->queues, count);
+    r->o.relay(r->o.ctx, peer, msg, plain != NULL, r->queues, count);
 }
 
 static size_t router_peers(struct router *r,
@@ -343,10 +366,10 @@ static size_t router_peers(struct router *r,
     if (r->o.relay == NULL) return 0;
     size_t delivered = plain;
     for (size_t i = 0; i < plain; i++)
-        router_relay(r, m, msg, m->peers[i].node, true, base);
+        router_relay(r, m, msg, m->peers[i].node, &m->peers[i], base);
     for (size_t i = base; i < r->choice_count; i++) {
         if (r->choices[i].peer == 0) continue;
-        router_relay(r, m, msg, r->choices[i].peer, false, base);
+        router_relay(r, m, msg, r->choices[i].peer, NULL, base);
         delivered++;
     }
     return delivered;
@@ -414,11 +437,10 @@ router_publish_inbound(struct router *r, const struct message *msg, const struct
     struct account_router *ar = msg->account->router;
     if (ar == NULL) return 0;
     struct matches *m = router_enter(r, ar, message_route(msg));
-    r->receiver = 0;
     if (msg->again) return router_again(r, m, msg);
     size_t base = r->choice_count, served = r->served_count;
     size_t peers = in != NULL && in->local ? 0 : m->peer_count;
-    size_t delivered = in != NULL ? router_plain_inbound(m, msg, in) : router_plain(r, m, msg, false);
+    size_t delivered = in != NULL ? router_plain_inbound(m, msg, in) : router_plain(m, msg, false);
     for (uint32_t i = 0; i < m->group_count; i++)
         delivered += router_group(r, m, i, msg, in);
     if (msg->account->leaf != NULL) {
@@ -466,7 +488,7 @@ void router_publish_local(struct router *r,
     struct account_router *ar = msg->account->router;
     if (ar == NULL) return;
     struct matches *m = router_enter(r, ar, message_route(msg));
-    if (plain) (void)router_plain(r, m, msg, true);
+    if (plain) (void)router_plain(m, msg, true);
     for (size_t i = 0; i < count; i++) {
         const struct match_group *g = matches_find(m, queues[i]);
         if (g == NULL || router_member(r, m, g, msg, true)) continue;

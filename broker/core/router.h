@@ -13,7 +13,9 @@ struct router;
 struct conn; /* broker/client/conn.h */
 struct env;
 struct front_request;
-struct sender; /* sender.h */
+struct sender;        /* sender.h */
+struct unacked_lists; /* unacked/unacked.h */
+struct worker_search; /* worker.h */
 
 /* A fast batch's reply subject carries the batch's state, so a stream needs the original one. */
 struct fast_origin {
@@ -38,7 +40,8 @@ struct message {
     bool streamed;         /* by a stream's import: it goes no further */
     bool answer;           /* JetStream's or the system's: nobody is asked by it */
     bool placed;           /* A push consumer has chosen this node: queue groups use a member here. */
-    struct sender **receiver; /* If not NULL, a connection that gets it enters its sender here. */
+    struct worker_search *search; /* If not NULL, the router finds the delivery's worker. */
+    uint64_t member;       /* If not 0, the sub.key of the worker that the hub has chosen. */
     struct text deliver;   /* JetStream: route by this subject, show `subject`; empty: same */
     uint64_t holder;       /* If not 0, the queue group `group` uses a member behind this front. */
     struct text group;
@@ -68,6 +71,8 @@ struct sub {
     struct account *account;
     struct text subject, queue; /* owned by the subscriber; queue empty: none */
     enum sub_kind kind;
+    bool looks_on;              /* Its subject makes it an onlooker (worker.h). The trie sets it. */
+    uint64_t key;               /* Of a client's: router_sub_key. */
     struct conn *conn;          /* SUB_CLIENT */
     /* True: delivered. False: couldn't (closed, over its limit): a queue tries another member. It may
      * subscribe, unsubscribe (itself, others), publish and close connections. */
@@ -86,9 +91,16 @@ struct sub {
     uint32_t bytes; /* The subscriber's memory for it, for router_account_bytes. May be 0. */
 };
 
+/* Returns the number by which a front and its hub both know a client's subscription. */
+static inline uint64_t router_sub_key(uint64_t cid, struct text sid)
+{
+    return map_hash(cid, sid) | 2;
+}
+
 struct router_options {
     struct env *env;
     node_id self;
+    uint64_t unacked_bytes; /* The budget of unacked/unacked.h. */
     /* Interest of this node changed: (account, subject, queue) now has count members (0: gone). Without a queue
      * only coming (1) and going (0) are told. Called at once, before the change can cause a relayed message. */
     void (*interest)(void *ctx, struct account *a, struct text subject, struct text queue, uint32_t count);
@@ -114,9 +126,7 @@ uint64_t router_account_bytes(const struct account *a);
  * on whatever node it is.
  * Returns the number of deliveries (peers included). 0 with a reply: the caller answers 503 (no responders). */
 size_t router_publish(struct router *r, const struct message *m);
-/* Identifies the client's subscription that the latest publish was offered to last. Returns 0 if
- * there is none, as when only links and peers got it. */
-uintptr_t router_receiver(const struct router *r);
+struct unacked_lists *router_unacked(const struct router *r);
 /* Returns whether the message is this node's own answer to a client's request. */
 bool router_for_inbox(const struct message *m);
 /* Registers a callback for each such answer that router_publish could not deliver. NULL: none. */
@@ -148,6 +158,9 @@ static inline bool router_heard(struct router *r, struct account *a, struct text
     struct router_node first;
     return router_interest(r, a, subject, &first, 1) != 0;
 }
+/* The same for the inbox of a pull. Onlookers (worker.h) count only until the inbox has had another
+ * subscriber, which sets *had_worker: the pulling client itself may look like an onlooker. */
+bool router_heard_by_worker(struct router *r, struct account *a, struct text subject, bool *had_worker);
 /* Finds the clients of a push consumer: subscriptions to exactly this subject, in this queue group (empty: in none).
  * A wildcard only looks on, and must not use up deliveries. Source: nats-server, sublist.go. */
 size_t router_bound(struct router *r, struct account *a, struct text subject, struct text queue,
@@ -165,6 +178,7 @@ void router_find_member(struct router *r, struct account *a, struct text subject
 struct router_ask {
     bool any_queue;    /* Plain subscriptions and all groups count. If false, only `queue` does. */
     bool exact;        /* Wildcards do not count. */
+    bool no_onlookers; /* Onlookers (worker.h) do not count. */
     bool needs_room;   /* This node counts only if one of its subscribers has room. */
     struct text queue; /* Empty: plain subscriptions. */
     struct router_node *out;

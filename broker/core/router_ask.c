@@ -34,8 +34,10 @@ void router_ask_add_held(struct router_ask *ask, node_id node, size_t members, u
 
 static void ask_add_peers(struct router_ask *ask, const struct trie_peer *peers, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        router_ask_add(ask, peers[i].node, peers[i].count);
+    for (size_t i = 0; i < count; i++) {
+        if (!ask->no_onlookers || !peers[i].looks_on)
+            router_ask_add(ask, peers[i].node, peers[i].count);
+    }
 }
 
 /* Adds this node's subscribers. `passers` of them only pass messages on. */
@@ -45,13 +47,14 @@ static void ask_add_own(struct router *r,
                         size_t count,
                         size_t passers)
 {
-    if (!ask->needs_room) {
+    if (!ask->needs_room && !ask->no_onlookers) {
         router_ask_add(ask, r->o.self, count - passers);
         return;
     }
     for (size_t i = 0; i < count; i++) {
         struct sub *s = subs[i];
-        if (s == NULL || s->interest != NULL || (s->has_room != NULL && !s->has_room(s))) continue;
+        if (s == NULL || s->interest != NULL || (ask->no_onlookers && s->looks_on)) continue;
+        if (ask->needs_room && s->has_room != NULL && !s->has_room(s)) continue;
         router_ask_add(ask, r->o.self, 1);
         return;
     }
@@ -115,6 +118,18 @@ size_t router_interest(struct router *r,
     struct router_ask ask = {.any_queue = true, .out = out, .max = max};
     router_ask(r, a, subject, &ask);
     return ask.count;
+}
+
+bool router_heard_by_worker(struct router *r,
+                            struct account *a,
+                            struct text subject,
+                            bool *had_worker)
+{
+    struct router_node first;
+    struct router_ask ask = {.any_queue = true, .no_onlookers = true, .out = &first, .max = 1};
+    router_ask(r, a, subject, &ask);
+    *had_worker |= ask.count != 0;
+    return ask.count != 0 || (!*had_worker && router_heard(r, a, subject));
 }
 
 size_t router_bound(struct router *r,

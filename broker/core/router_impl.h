@@ -19,8 +19,8 @@ struct account_router {
     uint64_t match_count, fanout_sum, fanout_max;
 };
 struct router {
-    uintptr_t receiver; /* See router_receiver. */
     struct router_options o;
+    struct unacked_lists *unacked;
     struct list accounts;
     struct list in_use; /* matches being walked */
     struct matches *pool[ROUTER_POOL_MAX];

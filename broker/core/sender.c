@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/core/import_subjects.h"
+#include "broker/core/unacked/unacked.h"
 #include "store/base/check.h"
 #include "store/base/limits.h"
 
@@ -12,6 +13,7 @@ struct sender *sender_new(enum sender_kind kind, const struct sender_ops *ops, v
     CHECK(kind < SENDER_KINDS && ops != NULL);
     struct sender *s = check_alloc(sizeof *s);
     *s = (struct sender){.ops = ops, .owner = owner, .kind = kind, .refs = 1, .login = s};
+    list_init(&s->workers);
     return s;
 }
 
@@ -61,7 +63,7 @@ void sender_release(struct sender *s)
         permissions_free(s->rights);
         permissions_free(s->front_rights);
         reply_grants_free(s->grants);
-        free(s->unacked);
+        unacked_forget_sender(s);
         free(s);
         s = link;
     }

@@ -43,13 +43,13 @@ struct sender {
     struct conn *conn;
     enum sender_kind kind;
     uint32_t refs;
-    uint32_t pauses;          /* Calls of sender_pause that have not been undone. */
-    uint64_t id;              /* Unique on this node; 0 for a peer. */
-    struct mono slowed_until; /* The end of the last pause by a rate limit, also of a channel. */
-    bool rate_limited;        /* A rate limit applied to it at its last delivery from JetStream. */
-    bool owns_keys;           /* It has written a key with an owner (js/stream/key_owner.h). */
-    struct unacked *unacked;  /* One allocation, or NULL (js/common/unacked.h). */
-    bool no_responders;       /* It wants a 503 for a request that has no subscriber. */
+    uint32_t pauses;                  /* Calls of sender_pause that have not been undone. */
+    uint64_t id;                      /* Unique on this node; 0 for a peer. */
+    struct mono slowed_until;         /* The end of its last pause by a rate limit. */
+    struct mono channel_slowed_until; /* Of a link: the latest such end among its channels. */
+    bool owns_keys;      /* It has written a key with an owner (js/stream/key_owner.h). */
+    struct list workers; /* Its entries in the lists of unacked/unacked.h. */
+    bool no_responders;  /* It wants a 503 for a request that has no subscriber. */
 
     /* The sender whose account, rights and grants apply: this one, or the link of a channel. */
     struct sender *login;
@@ -89,6 +89,16 @@ static inline bool sender_is_local(const struct sender *s)
 static inline struct conn *sender_conn(const struct sender *s)
 {
     return s == NULL ? NULL : s->conn;
+}
+
+/* Returns whether a rate limit has delayed the sender's input since that time. A link stands for
+ * all its channels, and a link that a slowed channel has filled delays the other channels too. */
+static inline bool sender_was_slowed(const struct sender *s, struct mono since)
+{
+    if (s == NULL || s->ops == NULL) return false;
+    const struct sender *link = s->login;
+    bool by_channel = link->channel_slowed_until.ns > since.ns && (s == link || link->pauses != 0);
+    return s->slowed_until.ns > since.ns || link->slowed_until.ns > since.ns || by_channel;
 }
 
 /* Stops the sender's input after the current message, and takes a reference. Pauses add up. Returns

@@ -169,6 +169,7 @@ struct trie_bag *subject_trie_bag(struct subject_trie *t, struct text subject, s
         struct trie_node *child = wild != NULL ? *wild : map_get(&n->children, token);
         if (child == NULL) {
             child = node_new(t, n, token);
+            child->looks_on = n->looks_on || (wild != NULL && (n == t->root || n->parent == t->root));
             if (wild != NULL) {
                 *wild = child;
             } else {
@@ -199,6 +200,7 @@ void subject_trie_add(struct subject_trie *t, struct trie_bag *bag, struct sub *
     CHECK(s->trie == NULL);
     ARRAY_ROOM(bag->subs, bag->sub_max, bag->sub_count + 1, 4);
     s->trie = bag;
+    s->looks_on = bag->node->looks_on;
     s->trie_index = bag->sub_count;
     bag->subs[bag->sub_count++] = s;
     bag->engine += s->kind == SUB_ENGINE;
@@ -238,7 +240,7 @@ bool subject_trie_peer(struct subject_trie *t, struct trie_bag *bag, node_id pee
     bool changed = p == NULL ? count != 0 : p->count != count;
     if (p == NULL && count != 0) {
         ARRAY_ROOM(bag->peers, bag->peer_max, bag->peer_count + 1, 4);
-        bag->peers[bag->peer_count++] = (struct trie_peer){.node = peer, .count = count};
+        bag->peers[bag->peer_count++] = (struct trie_peer){peer, count, bag->node->looks_on};
     } else if (p != NULL && count != 0) {
         p->count = count;
     } else if (p != NULL) {
@@ -308,6 +310,7 @@ static void matches_plain(struct matches *m, const struct trie_bag *bag)
         for (size_t k = 0; k < m->peer_count && !known; k++) {
             known = m->peers[k].node == bag->peers[i].node;
             if (known) m->peers[k].count += bag->peers[i].count;
+            if (known) m->peers[k].looks_on &= bag->peers[i].looks_on;
         }
         if (known) continue;
         ARRAY_ROOM(m->peers, m->peer_max, m->peer_count + 1, 1);

@@ -13,6 +13,7 @@
 struct trie_peer {
     node_id node;
     uint32_t count;
+    bool looks_on; /* All these subscriptions are onlookers (worker.h). */
 };
 /* Subscribers of one subject and one queue name (or none). */
 struct trie_bag {
@@ -33,6 +34,7 @@ struct trie_node {
     struct list groups;   /* trie_bag.in_node */
     struct map *by_queue; /* the same by their names; NULL: none */
     struct text token;
+    bool looks_on; /* One of the first two tokens is a wildcard. */
     char token_bytes[];
 };
 struct subject_trie {

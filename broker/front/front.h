@@ -45,7 +45,7 @@ struct front_departure {
     bool by_client;
     bool owns_keys; /* It may have written a key with an owner. */
     /* The deliveries that it may not have acknowledged. Each run is three varints: the
-     * recall_consumer_key, the first consumer sequence, and a count. */
+     * ack_subject_consumer_key, the first consumer sequence, and a count. */
     struct reader deliveries;
 };
 

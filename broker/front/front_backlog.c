@@ -18,6 +18,7 @@ struct waiting {
 static void write_message(struct front_channels *all, const struct leaf_message *lm)
 {
     size_t bytes = front_wire_bytes(lm) + LINE_BYTES;
+    if (lm->m.member != 0) front_wire_send(all->link, TEXT("TO"), &lm->m.member, 1);
     if (!leaf_send_message(all->link, lm)) return;
     front_window_count(&all->window, bytes);
     for (size_t i = 0; i < all->found_count; i++) {
@@ -119,11 +120,13 @@ static bool must_wait(const struct front_backlog *b, const struct message *m)
 
 void front_backlog_send(struct front_backlog *b, const struct leaf_message *lm)
 {
+    struct leaf_message out = *lm;
     front_channels_find(b->channels, message_route(&lm->m), lm->groups);
-    if (must_wait(b, &lm->m)) {
-        keep(b, lm);
+    out.m.member = lm->m.search == NULL ? 0 : front_channels_offer(b->channels, lm);
+    if (must_wait(b, &out.m)) {
+        keep(b, &out);
     } else {
-        write_message(b->channels, lm);
+        write_message(b->channels, &out);
     }
 }
 

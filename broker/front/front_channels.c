@@ -139,6 +139,7 @@ bool front_channels_sub(struct front_channels *all, struct reader *r)
     s->sid = text_copy_to(&at, sid);
     s->sub = (struct sub){.account = link->account, .conn = c->conn, .owner = c};
     s->sub.bytes = (uint32_t)bytes;
+    s->sub.key = router_sub_key(c->id, sid);
     s->sub.subject = text_copy_to(&at, subject);
     s->sub.queue = text_copy_to(&at, queue);
     subject_trie_add(&all->subs, subject_trie_bag(&all->subs, subject, queue), &s->sub);
@@ -217,6 +218,60 @@ bool front_channels_full(struct front_channels *all, struct reader *r)
     bool full = reader_varint(r) != 0;
     if (c != NULL) set_full(c, full); /* The front may not know yet that its CLOSE has arrived. */
     return true;
+}
+
+/* ---- workers ---- */
+
+struct offering {
+    const struct message *m;
+    struct worker link;
+    enum worker_rank best; /* Among the known subscribers. */
+    uint64_t named;
+};
+
+static void offer_sub(struct offering *o, const struct sub *s, bool names)
+{
+    const struct worker w = {.sender = s->conn->sender,
+                             .key = s->key,
+                             .rank = worker_rank_of(o->m, s->looks_on, s->queue),
+                             .limited = o->link.limited};
+    worker_offer(o->m->search, w);
+    if (w.rank <= o->best) return;
+    o->best = w.rank;
+    bool hidden = w.rank == WORKER_ONLOOKER && o->m->search->accepts_onlooker;
+    o->named = names || hidden ? s->key : 0;
+}
+
+/* Draws a member, as the front would: one that has room, if there is any. */
+static const struct sub *draw_member(struct front_channels *all, const struct match_group *g)
+{
+    struct sub *const *members = all->matches->members + g->member_first;
+    uint64_t start = env_random(all->link->conn->listener->o.env) % g->member_count;
+    for (uint32_t i = 0; i < g->member_count; i++) {
+        const struct sub *s = members[(start + i) % g->member_count];
+        if (!((const struct front_channel *)s->owner)->full) return s;
+    }
+    return members[start];
+}
+
+/* The front chooses among several members by itself, unless this node lists the delivery. */
+uint64_t front_channels_offer(struct front_channels *all, const struct leaf_message *lm)
+{
+    const struct matches *found = all->matches;
+    struct offering o = {.m = &lm->m, .link = leaf_messages_worker(all->link, lm)};
+    bool chooses = all->names_workers && (lm->m.search->wanted || o.link.limited);
+    for (size_t i = 0; i < found->sub_count; i++)
+        offer_sub(&o, found->subs[i], false);
+    for (size_t i = 0; i < found->group_count; i++) {
+        const struct match_group *g = &found->groups[i];
+        if (!text_has_word(lm->groups, g->queue)) continue;
+        if (g->member_count == 1) offer_sub(&o, found->members[g->member_first], false);
+        if (g->member_count > 1 && chooses) offer_sub(&o, draw_member(all, g), true);
+    }
+    /* This node does not know the clients of the front's other accounts and leaf nodes. */
+    if (o.link.rank <= o.best) return all->names_workers ? o.named : 0;
+    worker_offer(lm->m.search, o.link);
+    return 0;
 }
 
 /* ---- life ---- */

@@ -39,6 +39,7 @@ struct front_channels {
     size_t full_count;
     uint64_t held_bytes, backlog_bytes;
     bool link_paused;
+    bool names_workers;               /* The front has FRONT_VERSION_WORKERS. */
     struct scheduler_task *admitting; /* Its step is front_channels_admit_step. */
     /* Routes a request. Its `from` is set, and its `request` is borrowed. */
     void (*admit)(struct leaf_link *link, const struct leaf_message *lm);
@@ -66,6 +67,9 @@ void front_channels_admit_step(struct scheduler_task *task, struct list_node *it
 
 /* Sets `found` to the channels that a message may reach: subscribers, and members of `groups`. */
 void front_channels_find(struct front_channels *all, struct text subject, struct text groups);
+/* After front_channels_find for a delivery: offers its receivers behind the front as workers
+ * (core/worker.h). Returns the key of the subscription that TO must name, or 0. */
+uint64_t front_channels_offer(struct front_channels *all, const struct leaf_message *lm);
 /* Returns whether one of the channels that would get a message has credit, and room at the front.
  * With `credit_only` it is as front_epoch_ops.has_credit. */
 bool front_channels_have_room(struct front_channels *all,

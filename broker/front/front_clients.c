@@ -98,8 +98,6 @@ static void poll_full(struct env_timer *t)
 void front_clients_sent(struct front_clients *all, struct conn *c)
 {
     struct front_client *client = map_get_u64(&all->by_id, c->cid);
-    all->sent_to_many |= all->sent_to != 0 && all->sent_to != c->cid;
-    all->sent_to = c->cid;
     if (client == NULL) return;
     if (all->link == NULL || list_linked(&client->in_full) || buffers_has_room(c)) return;
     if (list_empty(&all->full)) env_timer_start(&all->timer, FULL_POLL_NS);
@@ -107,26 +105,16 @@ void front_clients_sent(struct front_clients *all, struct conn *c)
     front_wire_send_full(all->link, client->id, true);
 }
 
-/* A subscriber that only listens, as on `>`, holds nothing. The router serves a queue group after
- * the plain subscribers, so the last receiver is the group's member. Without a group, it is not
- * known which of several receivers acknowledges, and ack_wait applies. */
+/* An earlier hub does not say when a pulling client only looks like an onlooker. */
 bool front_clients_deliver(struct front_clients *all,
                            struct leaf_link *link,
-                           struct leaf_message *lm,
-                           struct front_delivery delivery)
+                           struct leaf_message *lm)
 {
-    struct sender *last = NULL;
-    bool one_group = lm->groups.bytes != 0 && memchr(lm->groups.at, ' ', lm->groups.bytes) == NULL;
-    all->sent_to = 0;
-    all->sent_to_many = false;
-    lm->m.receiver = &last;
+    struct worker_search search = {.wanted = true};
+    lm->m.search = &search;
     leaf_receive_message(link, lm);
-    lm->m.receiver = NULL;
-    struct front_client *client = map_get_u64(&all->by_id, all->sent_to);
-    if (client != NULL && client->conn != NULL && client->conn->sender == last &&
-        (one_group || !all->sent_to_many))
-        front_marks_give(&client->deliveries, delivery);
-    return last != NULL;
+    lm->m.search = NULL;
+    return search.taken || (search.watched && !all->hub_names_workers);
 }
 
 /* ---- the hub's limits ---- */
@@ -194,7 +182,7 @@ void front_clients_remove(struct front_clients *all, struct front_client *client
     list_remove(&client->in_full);
     slice_release(&client->hello);
     slice_release(&client->rights);
-    free(client->deliveries.at);
+    writer_free(&client->deliveries);
     free(client);
 }
 

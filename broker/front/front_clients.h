@@ -9,14 +9,14 @@
 
 struct front_client {
     struct list_node node, in_full;
-    uint64_t id;         /* The cid of its connection; 0 for the front's own messages. */
-    struct conn *conn;   /* NULL for the front itself, and once the client has left. */
-    struct slice hello;  /* The payload of CLIENT. */
-    struct slice rights; /* That of RIGHTS; empty while its user has had no permissions. */
-    uint32_t logins;     /* Its sender's count when `rights` was written. */
-    bool known;          /* A hub node was told of it. */
-    bool left_by_itself; /* The client has closed or reset the connection, not this front. */
-    struct front_runs deliveries;
+    uint64_t id;              /* The cid of its connection; 0 for the front's own messages. */
+    struct conn *conn;        /* NULL for the front itself, and once the client has left. */
+    struct slice hello;       /* The payload of CLIENT. */
+    struct slice rights;      /* That of RIGHTS; empty while its user has had no permissions. */
+    uint32_t logins;          /* Its sender's count when `rights` was written. */
+    bool known;               /* A hub node was told of it. */
+    bool left_by_itself;      /* The client has closed or reset the connection, not this front. */
+    struct writer deliveries; /* Once it has left: its unacknowledged runs, as in CLOSE. */
 
     /* These belong to front_queue.c. */
     struct list_node in_turns, in_paused;
@@ -37,8 +37,7 @@ struct front_clients {
     struct map by_id;
     struct list full; /* The hub was told FULL for these. */
     struct env_timer timer;
-    uint64_t sent_to;  /* The id of the last client that got the message that is being routed. */
-    bool sent_to_many; /* Another client got it too. */
+    bool hub_names_workers; /* The hub node in use has FRONT_VERSION_WORKERS. */
 };
 
 void front_clients_init(struct front_clients *all, struct listener *l, struct account *account);
@@ -51,12 +50,11 @@ void front_clients_attach(struct front_clients *all, struct leaf_link *link);
 void front_clients_subscribed(struct front_clients *all, const struct sub *s, int change);
 /* Notes that a message was queued for a connection, and tells the hub if that is full. */
 void front_clients_sent(struct front_clients *all, struct conn *c);
-/* Routes a consumer's delivery, and notes it at the client that has to acknowledge it. Returns
- * false if no connection got it. */
+/* Routes a consumer's delivery, which the ingress lists for its worker. Returns false if no client
+ * got it, or only onlookers did. */
 bool front_clients_deliver(struct front_clients *all,
                            struct leaf_link *link,
-                           struct leaf_message *lm,
-                           struct front_delivery delivery);
+                           struct leaf_message *lm);
 /* Applies the hub's limit of subscriptions to each client. */
 void front_clients_limit(struct front_clients *all, uint64_t subs_max);
 /* Closes a client for which the hub has dropped messages. */

@@ -7,6 +7,7 @@
  * they stop. */
 #include <stdlib.h>
 
+#include "broker/account/ack_subject.h"
 #include "broker/core/sender.h"
 #include "broker/front/front_hub_impl.h"
 #include "broker/js/consumer/pull.h"
@@ -15,10 +16,11 @@
 #include "store/base/array.h"
 
 /* These count beats rather than time, so that a stall of this node is not blamed on a front. */
-#define SILENT_BEATS 50     /* A front that sends nothing for so long is disconnected. */
-#define RENEW_BEATS 300     /* An idle session is renewed in the log so often. */
-#define SUBJECTS_BEATS 50   /* A front gets changed subjects so often. */
-#define SETTLE_BEATS 2      /* After so many, the recalls of a new epoch are in the log. */
+#define SILENT_BEATS 50   /* A front that sends nothing for so long is disconnected. */
+#define RENEW_BEATS 300   /* An idle session is renewed in the log so often. */
+#define SUBJECTS_BEATS 50 /* A front gets changed subjects so often. */
+#define SETTLE_BEATS 2    /* After so many, the recalls of a new epoch are in the log. */
+#define START_PAUSE_NS (200 * NS_PER_MS) /* A longer recall goes on while the link is read. */
 #define CONFIRM_REQUESTS 64 /* An idle front's confirmation of more is worth a command. */
 
 /* ---- turns ---- */
@@ -78,7 +80,7 @@ static bool recall_is_settled(const struct hub_link *h)
 {
     if (h->state != HUB_OPEN || list_linked(&h->in_starting)) return false;
     if (!recall_returned(h->hub->engine, h->epoch)) return false;
-    return (h->epoch->exact && !h->recall.proposed) ||
+    return (h->epoch->exact && !h->recall.took_back) ||
            h->hub->beat >= h->opened_beat + SETTLE_BEATS;
 }
 
@@ -190,13 +192,18 @@ static void hub_link_free(struct hub_link *h)
     free(h);
 }
 
-static bool front_has_lost(struct recall *r, const struct consumer *c, uint64_t cseq)
+/* The acks of the deliveries that did arrive may have waited in the front while it was away. */
+static enum ack_verdict
+verdict_by_marks(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
 {
     const struct hub_link *h = CONTAINER_OF(r, struct hub_link, recall);
+    if (p->holder != h->holder) return VERDICT_NONE;
     const uint64_t *last =
-        map_get_u64(&h->marks, recall_consumer_key(c->stream->config.name, c->name));
+        map_get_u64(&h->marks, ack_subject_consumer_key(c->stream->config.name, c->name));
     /* A mark beyond the consumer's position is that of an earlier consumer with the same name. */
-    return last == NULL || cseq > *last || *last > c->delivered.cseq;
+    if (last == NULL || p->cseq > *last || *last > c->delivered.cseq) return VERDICT_UNSENT;
+    bool late = engine_now(r->engine) - p->time_ns > c->config.ack_wait_ns / 2;
+    return late && c->config.extend_ack_wait ? VERDICT_WAITING : VERDICT_NONE;
 }
 
 static void end_recall(struct hub_link *h)
@@ -208,19 +215,21 @@ static void end_recall(struct hub_link *h)
     h->marked = NULL;
 }
 
-/* Does the work of a new epoch that must not run inside apply. */
+/* Does the work of a new epoch that must not run inside apply. The link stays paused meanwhile, or
+ * the leader would repeat overdue deliveries as soon as it hears of the front's subscriptions. */
 static void start_step(struct scheduler_task *task, struct list_node *item)
 {
     struct hub_link *h = CONTAINER_OF(item, struct hub_link, in_starting);
     enum recall_result result = recall_step(&h->recall);
-    if (result == RECALL_READING) scheduler_rest(task, NS_PER_MS);
+    if (result == RECALL_WAITS) scheduler_rest(task, NS_PER_MS);
     if (result != RECALL_DONE) {
         scheduler_push(task, item);
     } else {
         end_recall(h);
         h->opened_beat = h->hub->beat;
     }
-    if (!h->paused) return;
+    bool patient = env_mono(task->env).ns - h->epoch->began.ns < START_PAUSE_NS;
+    if (!h->paused || (result != RECALL_DONE && patient)) return;
     h->paused = false;
     sender_resume(h->link->conn->sender);
 }
@@ -242,7 +251,7 @@ static void begin_epoch(struct hub_link *h)
         open_if_announced(h);
         return;
     }
-    h->recall = (struct recall){.engine = e, .holder = h->holder, .lost = front_has_lost};
+    h->recall = (struct recall){.engine = e, .verdict = verdict_by_marks};
     recall_serve(e, epoch);
     if (epoch->exact && epoch->number > 1) recall_begin(&h->recall);
     scheduler_push(&hub->starting, &h->in_starting);
@@ -504,8 +513,10 @@ void front_hub_add(struct front_hub *hub, struct leaf_link *link, uint64_t versi
     h->has_channels = link->holds = version >= FRONT_VERSION_CHANNELS;
     h->holder = leaf_link_holder(link);
     h->subs_max = UINT64_MAX;
-    h->channels = (struct front_channels){
-        .link = link, .admitting = &hub->admitting, .admit = front_hub_requests_admit};
+    h->channels = (struct front_channels){.link = link,
+                                          .names_workers = version >= FRONT_VERSION_WORKERS,
+                                          .admitting = &hub->admitting,
+                                          .admit = front_hub_requests_admit};
     front_channels_init(&h->channels, h->has_channels);
     front_backlog_init(&h->backlog, &h->channels);
     link->extension = h;

@@ -105,7 +105,7 @@ void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_messa
 static bool skip_runs(struct reader *r)
 {
     size_t numbers = 0;
-    for (; reader_left(r) != 0 && !r->bad && numbers < 3 * (size_t)FRONT_MARKS; numbers++)
+    for (; reader_left(r) != 0 && !r->bad && numbers < 3 * (size_t)FRONT_CLOSE_RUNS; numbers++)
         (void)reader_varint(r);
     return !r->bad && reader_left(r) == 0 && numbers % 3 == 0;
 }

@@ -4,10 +4,6 @@
 #include <stdlib.h>
 
 #include "broker/account/ack_subject.h"
-#include "broker/js/consumer/recall.h"
-#include "store/base/array.h"
-
-#define RUNS_SEARCHED 16
 
 struct mark {
     struct list_node node;
@@ -19,11 +15,9 @@ bool front_marks_parse(struct text subject, struct front_delivery *out)
 {
     struct ack_subject ack;
     if (!text_starts(subject, TEXT("$JS.ACK.")) || !ack_subject_parse(subject, &ack)) return false;
-    *out = (struct front_delivery){recall_consumer_key(ack.stream, ack.consumer), ack.cseq};
+    *out = (struct front_delivery){ack_subject_consumer_key(ack.stream, ack.consumer), ack.cseq};
     return ack.cseq != 0;
 }
-
-/* ---- the front's marks ---- */
 
 void front_marks_init(struct front_marks *m)
 {
@@ -80,49 +74,4 @@ void front_marks_thaw(struct front_marks *m)
     m->frozen = false;
     LIST_FOREACH (struct mark, mark, &m->by_age, node)
         mark->cseq = mark->latest;
-}
-
-/* ---- a client's runs ---- */
-
-void front_marks_give(struct front_runs *runs, struct front_delivery d)
-{
-    for (size_t i = runs->count; i > runs->head && runs->count - i < RUNS_SEARCHED; i--) {
-        struct front_run *run = &runs->at[i - 1];
-        if (run->consumer != d.consumer || run->first + run->count != d.cseq) continue;
-        run->count++;
-        return;
-    }
-    if (runs->count - runs->head == FRONT_MARKS) runs->head++;
-    if (runs->head != 0 && runs->head >= runs->count / 2) {
-        runs->count -= runs->head;
-        memmove(runs->at, runs->at + runs->head, runs->count * sizeof *runs->at);
-        runs->head = 0;
-    }
-    ARRAY_ROOM(runs->at, runs->max, runs->count + 1, 4);
-    runs->at[runs->count++] = (struct front_run){d.consumer, d.cseq, 1};
-}
-
-void front_marks_settle(struct front_runs *runs, struct front_delivery d)
-{
-    for (size_t i = runs->head; i < runs->count && i - runs->head < RUNS_SEARCHED; i++) {
-        struct front_run *run = &runs->at[i];
-        if (run->consumer != d.consumer || run->first != d.cseq) continue;
-        run->first++;
-        if (--run->count != 0) return;
-        memmove(runs->at + runs->head + 1, runs->at + runs->head, (i - runs->head) * sizeof *run);
-        runs->head++;
-        return;
-    }
-}
-
-void front_marks_write_runs(struct front_runs *runs, struct writer *w)
-{
-    CHECK(runs->count - runs->head <= FRONT_MARKS);
-    for (size_t i = runs->head; i < runs->count; i++) {
-        writer_varint(w, runs->at[i].consumer);
-        writer_varint(w, runs->at[i].first);
-        writer_varint(w, runs->at[i].count);
-    }
-    free(runs->at);
-    *runs = (struct front_runs){0};
 }

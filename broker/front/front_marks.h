@@ -1,12 +1,12 @@
-/* front_marks.h - the deliveries that a front and its clients have got, by consumer sequence. A hub
- * node takes back what the front has lost by them (broker/js/consumer/recall.h). Thread: loop. */
+/* front_marks.h - the last delivery of each consumer that a front has got. A hub node takes back
+ * the later ones, which the front has lost (broker/js/consumer/recall.h). Thread: loop. */
 #pragma once
 
 #include "broker/front/front_wire.h"
 
 /* One delivery, as its reply subject names it. */
 struct front_delivery {
-    uint64_t consumer; /* recall_consumer_key */
+    uint64_t consumer; /* ack_subject_consumer_key */
     uint64_t cseq;
 };
 
@@ -28,17 +28,3 @@ void front_marks_send(struct front_marks *m, struct leaf_link *link);
 /* Until front_marks_thaw, MARKS stays the same, since newer deliveries would hide lost ones. */
 void front_marks_freeze(struct front_marks *m);
 void front_marks_thaw(struct front_marks *m);
-
-/* The deliveries that one client may have yet to acknowledge. Zeroed at first. */
-struct front_runs {
-    struct front_run {
-        uint64_t consumer, first, count;
-    } * at; /* Those from `head` on, oldest first; at most FRONT_MARKS. */
-    size_t head, count, max;
-};
-
-void front_marks_give(struct front_runs *runs, struct front_delivery d);
-/* Forgets an acknowledged delivery, if that is cheap. */
-void front_marks_settle(struct front_runs *runs, struct front_delivery d);
-/* Writes the runs as CLOSE has them, and frees them. */
-void front_marks_write_runs(struct front_runs *runs, struct writer *w);

@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-#include "broker/account/ack_subject.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
+#include "broker/core/unacked/unacked.h"
 #include "broker/front/front_stale.h"
 
 /* A client with few open requests may use all of these, and a busy one a part. */
@@ -105,7 +105,7 @@ static void retire_if_done(struct front_queue *q, struct front_client *c)
     }
     struct writer w = {0};
     writer_varint(&w, c->left_by_itself);
-    front_marks_write_runs(&c->deliveries, &w);
+    writer_put(&w, c->deliveries.base, c->deliveries.bytes);
     add_waiting(q, c, &(struct leaf_message){.m.body = writer_all(&w)})->closes = true;
     c->closing = true;
     writer_free(&w);
@@ -215,6 +215,16 @@ static void send_preamble(struct front_queue *q, const struct queued *r)
     front_wire_send(q->link, TEXT("NEXT"), next, ARRAY_COUNT(next));
 }
 
+/* A hub of version 2 takes only FRONT_MARKS runs. */
+static struct text close_payload(const struct front_queue *q, struct text payload)
+{
+    struct reader r = reader_of(payload.at, payload.bytes);
+    if (q->clients.hub_names_workers) return payload;
+    for (size_t i = 0; i < 1 + 3 * (size_t)FRONT_MARKS && reader_left(&r) != 0; i++)
+        (void)reader_varint(&r);
+    return (struct text){payload.at, payload.bytes - reader_left(&r)};
+}
+
 /* Returns false if the request is too large, is not permitted, or means nothing to this hub. */
 static bool write_request(struct front_queue *q, const struct queued *r)
 {
@@ -223,7 +233,7 @@ static bool write_request(struct front_queue *q, const struct queued *r)
     if (r->closes) {
         if (q->clients.link == NULL) return false;
         send_preamble(q, r);
-        leaf_send_extension(q->link, TEXT("CLOSE"), m->body);
+        leaf_send_extension(q->link, TEXT("CLOSE"), close_payload(q, m->body));
         q->channel_sent = 0;
         return true;
     }
@@ -299,14 +309,10 @@ static void send_more(struct front_queue *q)
 void front_queue_add(struct front_queue *q, const struct leaf_message *lm, uint64_t flags)
 {
     struct front_client *c = front_clients_of(&q->clients, sender_conn(lm->m.from));
-    struct front_delivery acked;
     bool first = list_empty(&c->waiting);
     /* A newer report follows soon, and no pause would stop them from piling up. */
     if ((!q->served || c->waiting_bytes > WAITING_BYTES) && slow_report_is(&lm->m)) return;
     add_waiting(q, c, lm)->flags = flags;
-    if (c->deliveries.count != 0 && front_marks_parse(lm->m.subject, &acked) &&
-        ack_payload_parse(lm->m.body, &(struct text){0}) != ACK_PAYLOAD_PROGRESS)
-        front_marks_settle(&c->deliveries, acked);
     if (first) (void)send_turn(q, c);
     if (c->conn == NULL || list_linked(&c->in_paused) || !must_pause(q, c, 1)) return;
     if (sender_pause(c->conn->sender)) list_push_back(&q->paused, &c->in_paused);
@@ -347,6 +353,7 @@ void front_queue_left(struct front_queue *q, const struct conn *conn)
     c->left_by_itself = !q->listener->lame_duck && conn->kind == NULL &&
                         (conn->reason == CLOSE_CLIENT_CLOSED || conn->reason == CLOSE_READ_ERROR ||
                          conn->reason == CLOSE_WRITE_ERROR);
+    if (c->left_by_itself) unacked_write_runs(conn->sender, &c->deliveries, FRONT_CLOSE_RUNS);
     q->leaving += c->left_by_itself;
     (q->served ? retire_if_done : drop_stale)(q, c);
     send_more(q);
@@ -392,7 +399,7 @@ void front_queue_detach(struct front_queue *q)
 {
     LIST_DRAIN (struct queued, queued, &q->arrived, node)
         free(queued);
-    q->arrived_bytes = 0;
+    q->arrived_bytes = q->next_member = 0;
     q->link = NULL;
     q->served = false;
     front_clients_attach(&q->clients, NULL);
@@ -447,6 +454,8 @@ void front_queue_stop(struct front_queue *q, uint64_t channel, bool stopped)
 bool front_queue_arrived(struct front_queue *q, const struct leaf_message *lm)
 {
     struct queued *r = queued_new(lm);
+    r->lm.m.member = q->next_member;
+    q->next_member = 0;
     list_push_back(&q->arrived, &r->node);
     q->arrived_bytes += r->bytes;
     return q->arrived_bytes <= ARRIVED_BYTES;
@@ -473,21 +482,34 @@ static void take_report(struct front_queue *q, struct reader *reports)
     }
 }
 
-static void send_unheard(struct front_queue *q, struct front_runs *runs)
+/* The deliveries of one TURN that have found no client, as the payload of UNHEARD. */
+struct unheard {
+    struct writer runs;
+    size_t count;
+};
+
+static void send_unheard(struct front_queue *q, struct unheard *u)
 {
-    struct writer w = {0};
-    front_marks_write_runs(runs, &w);
-    if (w.bytes != 0 && q->clients.link != NULL && link_takes(q))
-        leaf_send_extension(q->link, TEXT("UNHEARD"), writer_all(&w));
-    writer_free(&w);
+    if (u->count != 0 && q->clients.link != NULL && link_takes(q))
+        leaf_send_extension(q->link, TEXT("UNHEARD"), writer_all(&u->runs));
+    writer_free(&u->runs);
+    *u = (struct unheard){0};
+}
+
+static void add_unheard(struct front_queue *q, struct unheard *u, struct front_delivery d)
+{
+    writer_varint(&u->runs, d.consumer);
+    writer_varint(&u->runs, d.cseq);
+    writer_varint(&u->runs, 1);
+    if (++u->count == FRONT_MARKS) send_unheard(q, u);
 }
 
 /* The hub delivers to a client until it hears that the client has left. At other times no delivery
  * is reported as unheard, since the hub might then repeat it without end. */
 void front_queue_turn(struct front_queue *q, struct leaf_link *link, struct reader *reports)
 {
-    struct front_runs unheard = {0};
-    bool someone_left = q->leaving != 0;
+    struct unheard unheard = {0};
+    bool someone_left = q->leaving != 0 || q->listener->lame_duck;
     reports->bad |= q->link == NULL && reader_left(reports) != 0;
     while (reader_left(reports) != 0 && !reports->bad)
         take_report(q, reports);
@@ -495,8 +517,8 @@ void front_queue_turn(struct front_queue *q, struct leaf_link *link, struct read
         struct front_delivery delivery;
         if (r->lm.m.deliver.bytes != 0 && front_marks_parse(r->lm.m.reply, &delivery)) {
             front_marks_add(&q->marks, delivery);
-            if (!front_clients_deliver(&q->clients, link, &r->lm, delivery) && someone_left)
-                front_marks_give(&unheard, delivery);
+            if (!front_clients_deliver(&q->clients, link, &r->lm) && someone_left)
+                add_unheard(q, &unheard, delivery);
         } else {
             leaf_receive_message(link, &r->lm);
         }

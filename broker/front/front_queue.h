@@ -30,6 +30,7 @@ struct front_queue {
     struct list arrived; /* The hub's messages since its last TURN. */
     uint64_t arrived_bytes;
     struct front_marks marks;
+    uint64_t next_member; /* From TO, for the next message that arrives. */
     uint64_t leaving; /* Clients that have left by themselves, and whose CLOSE is not complete. */
     uint64_t resent, stale;
 };

@@ -152,6 +152,7 @@ static void switch_to(struct front_session *s, struct session_link *to)
         front_wire_send(to->link, TEXT("OPEN"), open, count);
         return;
     }
+    s->queue.clients.hub_names_workers = to->version >= FRONT_VERSION_WORKERS;
     front_marks_send(&s->queue.marks, to->link);
     front_wire_send(to->link, TEXT("OPEN"), open, count);
     front_clients_attach(&s->queue.clients, to->link);
@@ -323,6 +324,8 @@ static bool take_channel_word(struct session_link *l, struct text word, struct r
         front_wire_send(l->link, TEXT("GOT"), &number, 1);
     } else if (text_equal(word, TEXT("FULL"))) {
         front_queue_stop(q, number, reader_varint(r) != 0);
+    } else if (text_equal(word, TEXT("TO"))) {
+        q->next_member = number;
     } else if (text_equal(word, TEXT("DROP"))) {
         front_clients_drop(&q->clients, number);
     } else {

@@ -31,7 +31,7 @@ size_t front_wire_bytes(const struct leaf_message *lm)
 struct leaf_message front_wire_copy(const struct leaf_message *lm, void *room)
 {
     const struct message *m = &lm->m;
-    struct leaf_message copy = {.m.account = m->account, .alone = lm->alone};
+    struct leaf_message copy = {.m.account = m->account, .m.member = m->member, .alone = lm->alone};
     char *at = room;
     copy.m.subject = text_copy_to(&at, m->subject);
     copy.m.reply = text_copy_to(&at, m->reply);

@@ -1,6 +1,6 @@
 /* clang-format off */
 /* front_wire.h - what a front and a hub node add to a leaf link: `EXT <word> <size>` and a payload.
- * All numbers are varints. The sides use the lower of their versions; 2 marks what that one adds.
+ * All numbers are varints. The sides use the lower of their versions; 2 and 3 mark what those add.
  *
  *   front to hub
  *   ASK                       Can you serve?
@@ -22,7 +22,7 @@
  * 2 CLOSE     by the client; consumer key, first sequence and count, each
  *                             A request without a message, which ends its channel. It lists the
  *                             deliveries that the client may have left unacknowledged. It implies FROM 0.
- * 2 UNHEARD   runs as in CLOSE    These deliveries found no client, just after one had left.
+ * 2 UNHEARD   runs as in CLOSE    These deliveries found no client, just after one had left, or during a stop.
  *
  *   hub to front
  *   READY     node, index     It can serve; node 0: not before the cluster is upgraded.
@@ -33,6 +33,7 @@
  *   TURN      beat, index; then for each report enum front_report, number, and two numbers
  * 2 LIMIT     number          The subscriptions that each client may have.
  * 2 DROP      channel         Close that client as a slow consumer.
+ * 3 TO        router_sub_key  That subscription is the worker of the next message, if it still exists.
  *
  *   both ways
  * 2 SENT      offset          Asks for a GOT (front_window.h).
@@ -46,11 +47,13 @@
 
 #include "broker/leaf/leaf_link.h"
 
-#define FRONT_VERSION 2          /* "sessions" in the "gannet" object of INFO and CONNECT. */
+#define FRONT_VERSION 3          /* "sessions" in the "gannet" object of INFO and CONNECT. */
 #define FRONT_VERSION_CHANNELS 2 /* Release 0.3.0 has version 1. */
+#define FRONT_VERSION_WORKERS 3  /* Release 0.4.0 has version 2. */
 #define FRONT_WINDOW 16384u      /* A request's number is at most so far above the floor. */
 #define FRONT_CHANNELS 131072u   /* Of one link. Further clients count as the front itself. */
-#define FRONT_MARKS 4096u        /* Consumers in MARKS, and runs of deliveries in CLOSE. */
+#define FRONT_MARKS 4096u /* Consumers in MARKS; runs in UNHEARD, and in version 2 in CLOSE. */
+#define FRONT_CLOSE_RUNS 262144u /* Runs of deliveries in CLOSE. */
 #define FRONT_ORIGINS 32u        /* Nodes in READY. */
 #define FRONT_BEAT_NS (100 * NS_PER_MS)
 #define FRONT_KEEPALIVE_NS (500 * NS_PER_MS)

@@ -16,6 +16,7 @@
 struct leaf_target {
     struct leaf_path *path;
     struct writer groups;
+    bool listens; /* It has a plain subscriber that is no onlooker (core/worker.h). */
 };
 
 struct leaf {

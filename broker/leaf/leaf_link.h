@@ -8,6 +8,7 @@
 
 #include "broker/client/conn.h"
 #include "broker/core/work_progress.h"
+#include "broker/core/worker.h"
 #include "broker/leaf/leaf.h"
 #include "store/base/json_out.h"
 #include "store/base/reader.h"
@@ -101,6 +102,7 @@ struct leaf_message {
     struct message m;
     struct text groups; /* The queue groups that the other side serves, separated by blanks. */
     bool alone;         /* A request that nobody else got: the other side answers 503 if need be. */
+    bool only_watched;  /* Each plain subscriber there is an onlooker (core/worker.h). */
 };
 
 /* What an extension does for a link that it has taken on. */
@@ -160,6 +162,8 @@ bool leaf_route_listens(const struct leaf_link *link, struct text subject, struc
 bool leaf_may_send(const struct leaf_link *link, struct text subject, struct text queue);
 /* Writes a message, without the checks and the `outgoing` hook. False: it was dropped. */
 bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm);
+/* Returns the link as the worker of a delivery. NULL stands for the link of a peer. */
+struct worker leaf_messages_worker(const struct leaf_link *link, const struct leaf_message *lm);
 /* Counts a message that the link does not carry, and logs the 1st, 2nd, 4th ... of them. */
 void leaf_messages_drop(struct leaf_link *link, struct text subject, const char *why);
 /* Writes `EXT <words> <size>` and a payload. Only for a Gannet; `words` is not empty. */

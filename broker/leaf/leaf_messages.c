@@ -10,9 +10,8 @@
 #include <stdio.h>
 
 #include "broker/client/conn_sender.h"
-#include "broker/client/slow_receiver.h"
-#include "broker/core/slow_report.h"
 #include "broker/core/trace.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/leaf/leaf_codes.h"
 #include "broker/leaf/leaf_impl.h"
 #include "store/base/bug.h"
@@ -80,7 +79,6 @@ static void put_message(struct leaf_link *link,
     *to++ = '\r';
     *to++ = '\n';
     conn_put_payload(c, (uint8_t *)to, m);
-    slow_receiver_delivered(c, NULL, m);
     conn_dirty(c);
 }
 
@@ -116,14 +114,31 @@ bool leaf_send_message(struct leaf_link *link, const struct leaf_message *lm)
     return true;
 }
 
+struct worker leaf_messages_worker(const struct leaf_link *link, const struct leaf_message *lm)
+{
+    struct worker w = {.rank = worker_rank_of(&lm->m, lm->only_watched, (struct text){0})};
+    for (struct text groups = lm->groups; groups.bytes != 0;) {
+        enum worker_rank rank = worker_rank_of(&lm->m, false, text_cut(&groups, ' '));
+        if (rank > w.rank) w.rank = rank;
+    }
+    if (link == NULL) return w;
+    w.sender = link->conn->sender;
+    w.limited = !link->dialled && shares_is_limited(link->conn);
+    return w;
+}
+
+/* The extension of a link that `holds` knows the clients behind the link, and offers them. */
 static bool offer(struct leaf_link *link, const struct leaf_message *lm)
 {
     struct conn *from = sender_conn(lm->m.from);
     /* The hub now slows the whole link, so it stops ack_wait by itself. */
     if (shares_is_congested(link->conn) && slow_report_is(&lm->m)) return false;
     if (from != NULL) shares_wait_for(from, link->conn);
-    return (link->extension != NULL && link->hooks->outgoing(link, lm)) ||
-           leaf_send_message(link, lm);
+    bool sent =
+        (link->extension != NULL && link->hooks->outgoing(link, lm)) || leaf_send_message(link, lm);
+    if (sent && lm->m.search != NULL && !link->holds)
+        worker_offer(lm->m.search, leaf_messages_worker(link, lm));
+    return sent;
 }
 
 bool leaf_messages_send(struct leaf_link *link, const struct leaf_message *lm)

@@ -78,6 +78,7 @@ static struct leaf_target *target_of(struct leaf *l, struct leaf_path *p)
     struct leaf_target *t = &l->targets[p->target];
     t->path = p;
     t->groups.bytes = 0;
+    t->listens = false;
     return t;
 }
 
@@ -150,7 +151,8 @@ static void choose(const struct choice *c)
     const struct matches *m = match(c->account, c->route);
     for (size_t i = 0; i < m->sub_count; i++) {
         struct leaf_path *p = m->subs[i]->owner;
-        if (p->round != l->round && may_take(c, p, (struct text){0})) (void)target_of(l, p);
+        if (p->round == l->round || may_take(c, p, (struct text){0}))
+            target_of(l, p)->listens |= !m->subs[i]->looks_on;
     }
     choose_groups(c, m);
     /* The hub's node may not have applied a new stream yet, so only the hub can say "nobody". */
@@ -186,6 +188,12 @@ into_default_domain(const struct leaf_account *la, struct text subject, char *ro
     return (struct text){.at = room, .bytes = (size_t)bytes};
 }
 
+static void describe_target(struct leaf_message *lm, const struct leaf_target *t)
+{
+    lm->groups = writer_all(&t->groups);
+    lm->only_watched = !t->listens;
+}
+
 /* Returns the number of links that got the message. */
 static size_t send_targets(struct leaf *l, struct leaf_message *lm, size_t first, bool *to_hub)
 {
@@ -194,11 +202,14 @@ static size_t send_targets(struct leaf *l, struct leaf_message *lm, size_t first
         const struct leaf_path *p = l->targets[i].path;
         *to_hub |= p->to_hub;
         sent += p->link == NULL;
+        if (p->link != NULL || lm->m.search == NULL) continue;
+        describe_target(lm, &l->targets[i]);
+        worker_offer(lm->m.search, leaf_messages_worker(NULL, lm));
     }
     for (size_t i = first; i < end; i++) {
         const struct leaf_path *p = l->targets[i].path;
         if (p == NULL) continue;
-        lm->groups = writer_all(&l->targets[i].groups);
+        describe_target(lm, &l->targets[i]);
         if (p->link != NULL) {
             sent += leaf_messages_send(p->link, lm);
         } else if (p->traces || !trace_only(lm->m.trace)) {
@@ -283,6 +294,7 @@ ask_subs(struct router_ask *ask, struct text subject, struct sub *const *subs, s
 {
     for (size_t i = 0; i < count; i++) {
         const struct leaf_path *p = subs[i]->owner;
+        if (ask->no_onlookers && subs[i]->looks_on) continue;
         if (ask->needs_room && !p->gone && p->link != NULL &&
             !has_room(p->link, subject, subs[i]->queue))
             continue;

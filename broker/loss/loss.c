@@ -5,7 +5,6 @@
 
 #include "broker/client/conn.h"
 #include "broker/js/common/runtime.h"
-#include "broker/js/common/unacked.h"
 #include "broker/js/stream/key_owner.h"
 #include "broker/loss/lost_deliveries.h"
 #include "broker/loss/withdrawal.h"
@@ -54,13 +53,13 @@ static void act(struct loss *l, const struct barrier *b)
 {
     struct engine *e = l->engine;
     if (b->client != NULL) {
-        unacked_give_back(e, b->client);
+        lost_deliveries_of_direct(&l->deliveries, b->client);
         if (b->withdraws)
             withdrawal_closed(&l->withdrawals, b->client->account, key_owner_process(e),
                               b->client->id, NULL);
     } else if (presence_is_lost(&l->presence, b->holder)) {
         lost_deliveries_of_front(&l->deliveries, b->holder);
-        if (b->withdraws) look_at_all_buckets(l);
+        look_at_all_buckets(l);
     }
 }
 
@@ -102,7 +101,7 @@ void loss_client_closed(struct loss *l, const struct conn *c)
         c->listener->lame_duck)
         return;
     bool withdraws = s->owns_keys && is_on_this_machine(c);
-    if (withdraws || s->unacked != NULL)
+    if (withdraws || !list_empty(&s->workers))
         act_after_barrier(l, (struct barrier){.client = sender_ref(s), .withdraws = withdraws});
 }
 
@@ -137,11 +136,10 @@ static void on_link_ended(void *ctx, uint64_t holder, enum close_reason why)
     presence_link_ended(&l->presence, holder, is_by_other_side(why));
 }
 
-static void on_judged(struct presence *p, uint64_t holder, enum presence_state verdict)
+static void on_judged(struct presence *p, uint64_t holder)
 {
     struct loss *l = CONTAINER_OF(p, struct loss, presence);
-    act_after_barrier(l,
-                      (struct barrier){.holder = holder, .withdraws = verdict == PRESENCE_SILENT});
+    act_after_barrier(l, (struct barrier){.holder = holder});
 }
 
 static void on_returned(struct presence *p, struct account *account)

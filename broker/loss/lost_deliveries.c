@@ -2,24 +2,31 @@
 
 #include <stdlib.h>
 
+#include "broker/account/ack_subject.h"
+#include "broker/core/unacked/unacked.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "store/base/array.h"
 
 /* Consecutive deliveries of one consumer to one client. */
 struct lost_run {
     uint64_t key; /* See run_key. */
     uint64_t first, count;
-    enum recall_fate fate;
+    enum ack_verdict verdict;
 };
 
 struct lost_batch {
     struct recall recall;
-    struct map fronts; /* A set of holders. */
+    struct map fronts;    /* A set of holders. */
+    struct map consumers; /* The set of those that the runs name. */
     struct lost_run *runs;
     size_t run_count, run_max;
+    bool has_unsent;
     struct front_request **requests;
     size_t request_count, request_max;
 };
 
+/* A front names a consumer by its key. A direct client's list has holder 0 and the consumer's id.
+ */
 static uint64_t run_key(uint64_t holder, uint64_t consumer_key)
 {
     return holder ^ consumer_key;
@@ -40,18 +47,39 @@ static int compare_delivery(const void *delivery, const void *run)
     return within ? 0 : compare_runs(d, r);
 }
 
-static enum recall_fate
-fate_of(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
+static uint64_t key_of(const struct consumer *c)
+{
+    return ack_subject_consumer_key(c->stream->config.name, c->name);
+}
+
+static bool wants(struct recall *r, const struct consumer *c)
 {
     const struct lost_batch *b = CONTAINER_OF(r, struct lost_batch, recall);
-    if (map_get_u64(&b->fronts, p->holder) != NULL) return RECALL_LOST;
-    if (b->run_count == 0) return RECALL_STAYS;
-    const struct lost_run delivery = {
-        .key = run_key(p->holder, recall_consumer_key(c->stream->config.name, c->name)),
-        .first = p->cseq};
-    const struct lost_run *run =
-        bsearch(&delivery, b->runs, b->run_count, sizeof *b->runs, compare_delivery);
-    return run == NULL ? RECALL_STAYS : run->fate;
+    bool named = map_get_u64(&b->consumers, key_of(c)) != NULL;
+    if (!consumer_redelivers_on_loss(c)) return named && b->has_unsent;
+    return named || b->fronts.count != 0 || map_get_u64(&b->consumers, c->id) != NULL;
+}
+
+static enum ack_verdict verdict_of_run(const struct lost_batch *b, uint64_t key, uint64_t cseq)
+{
+    const struct lost_run delivery = {.key = key, .first = cseq};
+    const struct lost_run *run = b->run_count == 0 ? NULL
+                                                   : bsearch(&delivery, b->runs, b->run_count,
+                                                             sizeof *b->runs, compare_delivery);
+    return run == NULL ? VERDICT_NONE : run->verdict;
+}
+
+/* A front does not know whether a subscriber on another server has the message too. */
+static enum ack_verdict
+verdict_of(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
+{
+    const struct lost_batch *b = CONTAINER_OF(r, struct lost_batch, recall);
+    enum ack_verdict verdict = verdict_of_run(b, run_key(0, c->id), p->cseq);
+    if (verdict != VERDICT_NONE || p->holder == 0) return verdict;
+    verdict = verdict_of_run(b, run_key(p->holder, key_of(c)), p->cseq);
+    if (verdict == VERDICT_NONE && map_get_u64(&b->fronts, p->holder) != NULL)
+        verdict = VERDICT_LOST;
+    return ack_extend_is_disputed(c->engine, p->cseq) ? VERDICT_NONE : verdict;
 }
 
 static void batch_free(struct lost_batch *b)
@@ -61,6 +89,7 @@ static void batch_free(struct lost_batch *b)
         front_request_release(b->requests[i]);
     recall_free(&b->recall);
     map_free(&b->fronts);
+    map_free(&b->consumers);
     free(b->runs);
     free((void *)b->requests);
     free(b);
@@ -78,7 +107,7 @@ static void step(struct scheduler_task *task, struct list_node *item)
         recall_begin(&b->recall);
     }
     enum recall_result result = recall_step(&b->recall);
-    if (result == RECALL_READING) scheduler_rest(task, NS_PER_MS);
+    if (result == RECALL_WAITS) scheduler_rest(task, NS_PER_MS);
     if (result == RECALL_DONE) {
         l->running = NULL;
         batch_free(b);
@@ -90,16 +119,22 @@ static struct lost_batch *next_batch(struct lost_deliveries *l)
 {
     if (l->next == NULL) {
         l->next = check_alloc(sizeof *l->next);
-        l->next->recall = (struct recall){.engine = l->engine, .fate = fate_of};
+        map_init(&l->next->consumers, env_random(l->engine->o.env), NULL);
+        l->next->recall =
+            (struct recall){.engine = l->engine, .wants = wants, .verdict = verdict_of};
     }
     scheduler_push(&l->task, &l->in_task);
     return l->next;
 }
 
-static void add_runs(struct lost_batch *b, uint64_t holder, struct reader r, enum recall_fate fate)
+static void
+add_runs(struct lost_batch *b, uint64_t holder, struct reader r, enum ack_verdict verdict)
 {
     while (reader_left(&r) != 0 && !r.bad) {
-        struct lost_run run = {.key = run_key(holder, reader_varint(&r)), .fate = fate};
+        uint64_t consumer = reader_varint(&r);
+        struct lost_run run = {.key = run_key(holder, consumer), .verdict = verdict};
+        if (map_get_u64(&b->consumers, consumer) == NULL) map_put_u64(&b->consumers, consumer, b);
+        b->has_unsent |= verdict == VERDICT_UNSENT;
         run.first = reader_varint(&r);
         run.count = reader_varint(&r);
         ARRAY_ROOM(b->runs, b->run_max, b->run_count + 1, 16);
@@ -109,14 +144,22 @@ static void add_runs(struct lost_batch *b, uint64_t holder, struct reader r, enu
 
 void lost_deliveries_unheard(struct lost_deliveries *l, uint64_t holder, struct reader runs)
 {
-    add_runs(next_batch(l), holder, runs, RECALL_UNSENT);
+    add_runs(next_batch(l), holder, runs, VERDICT_UNSENT);
+}
+
+void lost_deliveries_of_direct(struct lost_deliveries *l, const struct sender *client)
+{
+    struct writer w = {0};
+    unacked_write_runs(client, &w, SIZE_MAX);
+    if (w.bytes != 0) add_runs(next_batch(l), 0, reader_of(w.base, w.bytes), VERDICT_LOST);
+    writer_free(&w);
 }
 
 void lost_deliveries_of_client(struct lost_deliveries *l, const struct front_departure *d)
 {
     if (reader_left(&d->deliveries) == 0) return;
     struct lost_batch *b = next_batch(l);
-    add_runs(b, d->request->epoch->holder, d->deliveries, RECALL_LOST);
+    add_runs(b, d->request->epoch->holder, d->deliveries, VERDICT_LOST);
     ARRAY_ROOM(b->requests, b->request_max, b->request_count + 1, 8);
     b->requests[b->request_count++] = front_request_ref(d->request);
 }

@@ -187,7 +187,7 @@ static void set_verdict(struct presence *p, struct presence_front *f, enum prese
     }
     f->verdict = verdict;
     if (verdict == PRESENCE_SILENT) map_put_u64(&e->silent, f->holder, f);
-    if (verdict == PRESENCE_SILENT || verdict == PRESENCE_CLOSED) p->judged(p, f->holder, verdict);
+    if (presence_is_lost(p, f->holder)) p->judged(p, f->holder);
 }
 
 /* Returns false if nothing is known of the front any more. */
@@ -254,7 +254,7 @@ bool presence_hears(const struct presence *p, uint64_t holder)
 bool presence_is_lost(const struct presence *p, uint64_t holder)
 {
     const struct presence_front *f = map_get_u64(&p->fronts, holder);
-    return f != NULL && (f->verdict == PRESENCE_SILENT || f->verdict == PRESENCE_CLOSED);
+    return f != NULL && f->verdict == PRESENCE_SILENT;
 }
 
 void presence_start(struct presence *p)

@@ -16,15 +16,15 @@
 enum presence_state {
     PRESENCE_UNKNOWN,
     PRESENCE_SILENT, /* Its machine is lost or cut off. */
-    PRESENCE_CLOSED, /* Its process has closed the links, and has not come back. */
+    PRESENCE_CLOSED, /* Its links were closed. That proves nothing about its clients. */
     PRESENCE_ALIVE,
 };
 
 struct presence {
     struct engine *engine;
     struct leaf *leaf;
-    /* On the leader: the verdict on a front has become PRESENCE_SILENT or PRESENCE_CLOSED. */
-    void (*judged)(struct presence *p, uint64_t holder, enum presence_state verdict);
+    /* On the leader: the verdict on a front has become PRESENCE_SILENT. */
+    void (*judged)(struct presence *p, uint64_t holder);
     /* This node hears a front again that may have been judged silent. It comes several times. */
     void (*returned)(struct presence *p, struct account *account);
     struct env_timer timer;
@@ -43,5 +43,5 @@ void presence_link_ended(struct presence *p, uint64_t holder, bool by_front);
 void presence_take_report(struct presence *p, node_id from, struct reader *r);
 /* Returns whether this node has heard the front within the last second, and for some ticks. */
 bool presence_hears(const struct presence *p, uint64_t holder);
-/* Returns whether this node leads, and its verdict is PRESENCE_SILENT or PRESENCE_CLOSED. */
+/* Returns whether this node leads, and its verdict is PRESENCE_SILENT. */
 bool presence_is_lost(const struct presence *p, uint64_t holder);

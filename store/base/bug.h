@@ -70,6 +70,10 @@
     X(FRONT_RESEND_APPLIED, "a request that a front sends again is carried out again", "sim front 3") \
     X(FRONT_OLD_EPOCH, "apply takes a command from a node that its front has left", "unit session_test; sim front 20") \
     X(ONE_SILENCE_SUFFICES, "a front counts as lost although some nodes hear it", "sim front 5") \
+    X(WAITING_IGNORED, "ack_wait runs on while a delivery waits in its worker's queue", "sim front 1") \
+    X(LOST_IGNORED, "the deliveries of a lost worker wait for ack_wait", "sim front 1") \
+    X(UNSENT_IGNORED, "a delivery that never reached its front waits for ack_wait", "sim front 5") \
+    X(LOST_WITHOUT_SETTING, "a closed connection repeats the deliveries of every consumer", "sim front 1") \
     X(FULL_DISK_TAKEN, "publishes are taken although the disks are full", "unit disk_watch_test") \
     X(EVICT_DIRTY, "a dirty page is evicted", "unit store_model_test")
 // clang-format on

@@ -1,9 +1,9 @@
 /* js_config_fuzz.c - configs of streams and consumers: what is taken is shown as JSON that is taken
  * again and is the same config. Also what the origin of a mirror or source sends: the answer to the
  * request for a consumer, and the reply subject of a delivery. Also a report of a slowed receiver.
- * Words: broker/js/codec/remote_consumer.c broker/core/slow_report.h */
+ * Words: broker/js/codec/remote_consumer.c broker/core/unacked/slow_report.h */
 #include "broker/account/ack_subject.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/js/codec/remote_consumer.h"
 #include "store/state/command/entry_remote.h"
 #include "store/state/consumer/consumer.h"

@@ -232,7 +232,6 @@ struct js_client_role {
     bool untold;                 /* a new leader hasn't heard of them */
     uint64_t naks, naks_applied; /* for redelivery at once; in this order */
     struct js_acks acks;
-    struct member_queue *queue; /* NULL unless the consumer has gannet.extend_ack_wait. */
     struct router_watch watch; /* push: deliver subject */
     char *watch_subject;
     struct wheel_entry heartbeat;
@@ -241,7 +240,7 @@ struct js_client_role {
     bool no_room;                 /* deliver_out has stopped because the receiver has no room. */
     bool paused;                  /* A push consumer waits for room, or still holds what did. */
     struct receivers_wait room;   /* That wait. */
-    struct ack_extend *extend;    /* NULL unless a message needs it (ack_extend.h). */
+    struct ack_extend *extend;    /* NULL unless a delivery needs it (ack_extend.h). */
     struct list_node round;       /* in engine.rounds: for a linearizable read */
     unsigned rounds;              /* that were read since something is held */
 };

@@ -8,15 +8,13 @@
 #include <string.h>
 
 #include "broker/account/ack_subject.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/js/common/advisory.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
-#include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pull.h"
-#include "broker/js/consumer/recall.h"
 #include "broker/js/stream/early_acks.h"
 #include "broker/js/stream/pressure.h"
 #include "store/base/array.h"
@@ -29,7 +27,6 @@
 #define ACK_PAGE_SEQS 256     /* Acks that are so far apart count as being in different pages. */
 #define ACK_COLD_MAX 128      /* So many acks that need a read are proposed together. */
 #define ACK_NEAR_SEQS 16      /* Acks that are so close count as sharing a read. */
-#define ACK_UNDELIVERABLE_NS (100 * (int64_t)NS_PER_MS)
 #define ACK_REASON_BYTES UINT16_MAX /* of a +TERM: what the command can carry; the rest is cut */
 
 struct ack_reply {
@@ -187,7 +184,6 @@ void ack_flush(struct js_consumer *jc)
 
 void ack_free(struct js_consumer *jc)
 {
-    ack_extend_free(jc);
     replies_end(jc->engine, &jc->client.acks.replies, false);
     free(jc->client.acks.seqs);
     jc->client.acks.seqs = NULL;
@@ -232,25 +228,6 @@ void ack_sent(struct js_consumer *jc, stream_seq seq)
         ack_gather(jc, seq, NULL);
 }
 
-void ack_undeliverable(struct js_consumer *jc, const struct state_item *items, size_t count)
-{
-    struct consumer *c = jc->consumer;
-    /* Nodes of an earlier version only know a NAK, which uses up one of max_deliver. */
-    bool unsent = state_level(jc->engine->o.state) >= LEVEL_UNSENT;
-    struct command_ack back = {.kind = unsent ? ACK_UNSENT : ACK_NAK,
-                               .delay_ns = ACK_UNDELIVERABLE_NS};
-    for (size_t i = 0; c != NULL && i < count; i++) {
-        struct consumer_pending p;
-        if (!pending_find(&c->pending, items[i].sseq, &p) || p.cseq != items[i].cseq) continue;
-        ack_extend_forget(jc, items[i].sseq);
-        if (!unsent && c->config.max_deliver > 0 && p.deliveries >= (uint64_t)c->config.max_deliver)
-            continue;
-        back.cseq = items[i].cseq;
-        ack_one(jc, back, items[i].sseq, NULL);
-        recall_returning(jc->engine, p.holder);
-    }
-}
-
 /* ---- payloads ---- */
 
 struct nak_body {
@@ -275,9 +252,8 @@ static void ack_take(struct js_consumer *jc, const struct ack_subject *s, const 
 {
     struct text argument;
     enum ack_payload payload = ack_payload_parse(m->body, &argument);
-    if (payload != ACK_PAYLOAD_PROGRESS) ack_extend_forget(jc, s->sseq);
     if (payload != ACK_PAYLOAD_UNKNOWN)
-        member_queue_acked(jc, s, payload == ACK_PAYLOAD_PROGRESS);
+        ack_extend_acked(jc, s, m->from, payload == ACK_PAYLOAD_PROGRESS);
     switch (payload) {
     case ACK_PAYLOAD_ACK:
         advisory_ack(jc, s->sseq);

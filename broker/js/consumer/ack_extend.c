@@ -1,214 +1,206 @@
 #include "broker/js/consumer/ack_extend.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-#include "broker/account/rate_limit.h"
 #include "broker/core/sender.h"
-#include "broker/core/slow_report.h"
-#include "broker/js/common/runtime.h"
-#include "store/base/array.h"
+#include "broker/core/unacked/unacked.h"
+#include "broker/js/consumer/recall.h"
+#include "broker/js/consumer/unreadable.h"
 #include "store/state/paged/pending.h"
 
-#define LOOKS_PER_WAIT 4
 #define LOOK_NS_MIN (10 * NS_PER_MS)
-#define LOOK_NS_MAX (5 * NS_PER_S)
-#define COMMAND_SEQS 1024
-/* Reports extend up to this many messages of a consumer, and one report examines no more. */
-#define REPORTED_MAX 65536
-#define PAGE_STEPS 256 /* A page that must be read counts as this many messages. */
-
-struct extended {
-    struct list_node node;
-    stream_seq sseq;
-    uint64_t cseq;
-    struct sender *receiver; /* A receiver with a rate limit of this node, or NULL. */
-    struct mono until;       /* The time up to which it is extended, whatever its receiver does. */
-    struct mono since;
-};
+#define TURN_STEPS 32 /* Steps of a pass in one event-loop iteration. */
+/* The ack that ends a pause is read a moment after that pause. */
+#define JUST_SLOWED_NS NS_PER_S
 
 struct ack_extend {
     struct js_consumer *consumer;
-    struct map by_seq;
-    struct list all;
+    struct unacked *list;
     struct wheel_entry timer;
     struct mono looked;
+    struct recall pass;
+    bool passing; /* The last look's pass is not done. */
+    bool needed;  /* The last look found something, or something was added since. */
 };
 
 static uint64_t look_ns(const struct consumer_config *c)
 {
-    uint64_t wait_ns = c->ack_wait_ns > 0 ? (uint64_t)c->ack_wait_ns : UINT64_MAX;
+    uint64_t wait_ns = c->ack_wait_ns > 0 ? (uint64_t)c->ack_wait_ns : 0;
     for (size_t i = 0; i < c->backoff_count; i++) {
         if ((uint64_t)c->backoff_ns[i] < wait_ns) wait_ns = (uint64_t)c->backoff_ns[i];
     }
-    uint64_t ns = wait_ns / LOOKS_PER_WAIT;
-    if (ns < LOOK_NS_MIN) return LOOK_NS_MIN;
-    return ns < LOOK_NS_MAX ? ns : LOOK_NS_MAX;
+    uint64_t ns = wait_ns / UNACKED_LOOKS_PER_WAIT;
+    return ns < LOOK_NS_MIN ? LOOK_NS_MIN : ns;
 }
 
-static void drop(struct ack_extend *x, struct extended *m)
+static bool extends(const struct consumer *c)
 {
-    (void)map_take_u64(&x->by_seq, m->sseq);
-    list_remove(&m->node);
-    sender_release(m->receiver);
-    free(m);
+    return c->config.extend_ack_wait && state_level(c->stream->state) >= LEVEL_POLICIES;
 }
 
-/* A page of pending messages is not read for this: apply skips a message that was acknowledged. */
-static bool awaits_ack(const struct consumer *c, const struct extended *m)
+static bool takes_acks(const struct consumer *c)
 {
-    struct consumer_pending p;
-    if (!pending_resident(&c->pending, m->sseq)) return true;
-    return pending_find(&c->pending, m->sseq, &p) && p.cseq == m->cseq && p.delay_ns < 0;
+    return c != NULL && !c->local && c->config.ack_policy != ACK_POLICY_NONE &&
+           c->config.ack_policy != ACK_POLICY_FLOW;
 }
 
-static void propose(struct js_consumer *jc, stream_seq *seqs, size_t count)
+bool ack_extend_wants_worker(const struct consumer *c)
 {
-    struct group *group = jc->engine->o.group;
-    /* A NAK of another connection may be on its way through the log. */
-    bool keeps_naks = state_level(jc->engine->o.state) >= LEVEL_POLICIES;
-    const struct command_ack c = {.stream = jc->consumer->stream->id,
-                                  .consumer = jc->consumer->id,
-                                  .kind = keeps_naks ? ACK_QUEUED : ACK_PROGRESS,
-                                  .cseq = jc->consumer->delivered.cseq,
-                                  .seq_count = (uint32_t)count};
-    if (count == 0 || jc->engine->leader == 0) return;
-    qsort(seqs, count, sizeof *seqs, array_compare_u64);
-    entry_put_ack(propose_open(group, 64 + 10 * count), &c, seqs);
-    propose_close(group, NULL);
+    return extends(c) || consumer_redelivers_on_loss(c);
 }
 
-static void look(struct wheel_entry *timer)
+/* ---- looks ---- */
+
+static enum ack_verdict
+verdict(struct recall *r, const struct consumer *c, const struct consumer_pending *p)
+{
+    const struct ack_extend *x = CONTAINER_OF(r, struct ack_extend, pass);
+    (void)c;
+    return unacked_waits(x->list, p->cseq, p->holder) ? VERDICT_WAITING : VERDICT_NONE;
+}
+
+static void await_look(struct ack_extend *x)
+{
+    const struct js_consumer *jc = x->consumer;
+    struct mono due = {x->looked.ns + look_ns(&jc->consumer->config)};
+    wheel_start(jc->engine->wheel, &x->timer, due);
+}
+
+static void look(struct ack_extend *x)
+{
+    const struct consumer *c = x->consumer->consumer;
+    struct unacked_look found = {.extends = extends(c), .floor_cseq = c->ack_floor.cseq};
+    x->looked = env_mono(x->consumer->engine->o.env);
+    x->needed = unacked_look(x->list, &found);
+    x->needed |= unreadable_report_held(x->consumer);
+    if (found.last != 0) recall_begin_range(&x->pass, c, found.first, found.last);
+}
+
+static void on_timer(struct wheel_entry *timer)
 {
     struct ack_extend *x = CONTAINER_OF(timer, struct ack_extend, timer);
     struct js_consumer *jc = x->consumer;
-    struct mono now = env_mono(jc->engine->o.env);
-    stream_seq seqs[COMMAND_SEQS];
-    size_t count = 0;
-    LIST_FOREACH_SAFE (struct extended, m, &x->all, node) {
-        bool over = m->until.ns < x->looked.ns;
-        if ((over && m->receiver == NULL) || !awaits_ack(jc->consumer, m) ||
-            now.ns - m->since.ns > RATE_LIMIT_EXTENDS_NS) {
-            drop(x, m);
-            continue;
-        }
-        if (over && m->receiver->slowed_until.ns < x->looked.ns) continue;
-        seqs[count++] = m->sseq;
-        if (count < COMMAND_SEQS) continue;
-        propose(jc, seqs, count);
-        count = 0;
-    }
-    propose(jc, seqs, count);
-    x->looked = now;
-    if (list_empty(&x->all)) {
-        ack_extend_free(jc);
+    enum recall_result result = RECALL_MORE;
+    if (!x->passing) look(x);
+    for (int i = 0; i < TURN_STEPS && result == RECALL_MORE; i++)
+        result = recall_step(&x->pass);
+    /* A pass that has judged all messages need not wait for the log. */
+    x->passing = result != RECALL_DONE && x->pass.count != 0;
+    if (x->passing) {
+        wheel_start_in(jc->engine->wheel, timer, NS_PER_MS);
+    } else if (x->needed) {
+        recall_free(&x->pass);
+        await_look(x);
     } else {
-        wheel_start_in(jc->engine->wheel, timer, look_ns(&jc->consumer->config));
+        ack_extend_free(jc);
     }
 }
 
-static void add(struct js_consumer *jc,
-                const struct state_item *item,
-                struct sender *receiver,
-                struct mono until)
+/* Returns the consumer's list, and keeps the timer running. */
+static struct unacked *list_of(struct js_consumer *jc)
 {
     struct engine *e = jc->engine;
-    const struct consumer *c = jc->consumer;
-    if (c == NULL || !consumer_tracks(c) || c->config.ack_policy == ACK_POLICY_FLOW) return;
     struct ack_extend *x = jc->client.extend;
     if (x == NULL) {
         x = jc->client.extend = check_alloc(sizeof *x);
-        *x = (struct ack_extend){.consumer = jc, .timer.cb = look, .looked = env_mono(e->o.env)};
-        map_init(&x->by_seq, env_random(e->o.env), NULL);
-        list_init(&x->all);
-        wheel_start_in(e->wheel, &x->timer, look_ns(&c->config));
+        *x = (struct ack_extend){
+            .consumer = jc,
+            .list = unacked_new(router_unacked(e->o.router), jc->stream->account, jc->consumer->id),
+            .timer.cb = on_timer,
+            .looked = env_mono(e->o.env),
+            .pass = {.engine = e, .verdict = verdict}};
+        await_look(x);
     }
-    ack_extend_forget(jc, item->sseq);
-    struct extended *m = check_alloc(sizeof *m);
-    *m = (struct extended){.sseq = item->sseq,
-                           .cseq = item->cseq,
-                           .receiver = sender_ref(receiver),
-                           .until = until,
-                           .since = env_mono(e->o.env)};
-    map_put_u64(&x->by_seq, m->sseq, m);
-    list_push_back(&x->all, &m->node);
+    x->needed = true;
+    return x->list;
 }
 
-void ack_extend_held(struct js_consumer *jc, const struct state_item *items, size_t count)
+/* ---- deliveries and acks ---- */
+
+/* Behind a link, a worker is known by its inbox, whose last token may name a pull request. */
+static uint64_t key_of_inbox(struct text inbox)
 {
-    for (size_t i = 0; i < count; i++) {
-        add(jc, &items[i], NULL, (struct mono){UINT64_MAX});
-    }
+    const char *first = memchr(inbox.at, '.', inbox.bytes);
+    const char *last = memrchr(inbox.at, '.', inbox.bytes);
+    if (first != last) inbox.bytes = (size_t)(last - inbox.at);
+    return router_sub_key(0, inbox);
 }
 
-void ack_extend_sent(struct js_consumer *jc, const struct state_item *item, struct sender *limited)
+void ack_extend_sent(struct js_consumer *jc,
+                     const struct state_item *item,
+                     struct worker to,
+                     struct text subject)
 {
-    ack_extend_forget(jc, item->sseq);
-    if (limited != NULL && jc->consumer != NULL &&
-        jc->consumer->config.ack_policy != ACK_POLICY_NONE)
-        add(jc, item, limited, (struct mono){0});
+    const struct consumer *c = jc->consumer;
+    if (to.rank == WORKER_NONE || !takes_acks(c)) return;
+    /* A front has its own list, from which it reports a lost client's deliveries. */
+    bool direct = to.sender != NULL && to.sender->kind == SENDER_CLIENT;
+    bool for_loss = (direct || to.disputed) && consumer_redelivers_on_loss(c);
+    if (!for_loss && !to.limited && !extends(c)) return;
+    if (to.key == 0 && to.rank != WORKER_MEMBER) to.key = key_of_inbox(subject);
+    unacked_add(list_of(jc), &to, item->sseq, item->cseq);
 }
 
-static void
-extend_until(struct js_consumer *jc, const struct consumer_pending *p, struct mono until)
+void ack_extend_acked(struct js_consumer *jc,
+                      const struct ack_subject *ack,
+                      struct sender *from,
+                      bool in_progress)
 {
-    const struct ack_extend *x = jc->client.extend;
-    struct extended *m = x == NULL ? NULL : map_get_u64(&x->by_seq, p->sseq);
-    if (m != NULL && m->cseq == p->cseq) {
-        if (m->until.ns < until.ns) m->until = until;
-    } else if (x == NULL || x->by_seq.count < REPORTED_MAX) {
-        add(jc, &(struct state_item){.sseq = p->sseq, .cseq = p->cseq}, NULL, until);
+    const struct consumer *c = jc->consumer;
+    struct consumer_pending p = {0};
+    if (!takes_acks(c) || ack->cseq == 0 || ack->cseq > c->delivered.cseq) return;
+    if (jc->client.extend == NULL && !extends(c)) {
+        uint64_t now_ns = env_mono(jc->engine->o.env).ns;
+        struct mono since = {now_ns > JUST_SLOWED_NS ? now_ns - JUST_SLOWED_NS : 0};
+        if (!sender_was_slowed(from, since)) return;
     }
+    struct unacked *list = list_of(jc);
+    if (unacked_acked(list, from, ack->cseq, in_progress)) return;
+    bool current = pending_resident(&c->pending, ack->sseq) &&
+                   pending_find(&c->pending, ack->sseq, &p) && p.cseq == ack->cseq;
+    const struct unacked_stray stray = {.from = from,
+                                        .cseq = ack->cseq,
+                                        .current = current,
+                                        .holder = p.holder,
+                                        .delivered_cseq = c->delivered.cseq};
+    unacked_stray(list, &stray);
 }
 
-/* Extends the pending messages of a run, and adds its work to *steps. It only starts the read of a
- * page that is not in memory, which the next report then finds. */
-static void
-extend_run(struct js_consumer *jc, struct slow_report_run run, struct mono until, size_t *steps)
+void ack_extend_held(struct js_consumer *jc)
 {
-    struct pending *set = &jc->consumer->pending;
-    struct consumer_pending p = {.sseq = run.first.sseq - 1};
-    struct pending_range page;
-    while (++*steps <= REPORTED_MAX && pending_range_after(set, p.sseq, &page) &&
-           page.first <= run.last.sseq) {
-        if (!pending_fetch(set, page.first)) {
-            p.sseq = page.last;
-            *steps += PAGE_STEPS;
-        } else if (!pending_between(set, p.sseq, run.last.sseq, &p)) {
-            return;
-        } else if (p.cseq >= run.first.cseq && p.cseq <= run.last.cseq) {
-            extend_until(jc, &p, until);
-        }
-    }
+    const struct consumer *c = jc->consumer;
+    if (c != NULL && consumer_tracks(c) && c->config.ack_policy != ACK_POLICY_FLOW)
+        (void)list_of(jc);
 }
 
 void ack_extend_reported(struct js_consumer *jc, struct text payload)
 {
-    struct env *env = jc->engine->o.env;
-    struct slow_report_run run;
-    uint64_t holds_ns;
-    size_t steps = 0;
-    struct reader r = slow_report_open(payload, &holds_ns);
-    while (steps < REPORTED_MAX && slow_report_next(&r, &run))
-        extend_run(jc, run, (struct mono){env_mono(env).ns + holds_ns}, &steps);
-    scheduler_count(env, steps);
+    if (takes_acks(jc->consumer)) unacked_reported(list_of(jc), payload);
 }
 
-void ack_extend_forget(struct js_consumer *jc, stream_seq seq)
+bool ack_extend_is_disputed(const struct js_consumer *jc, uint64_t cseq)
+{
+    return jc->client.extend != NULL && unacked_is_disputed(jc->client.extend->list, cseq);
+}
+
+void ack_extend_changed(struct js_consumer *jc)
 {
     struct ack_extend *x = jc->client.extend;
-    struct extended *m = x == NULL ? NULL : map_get_u64(&x->by_seq, seq);
-    if (m != NULL) drop(x, m);
+    if (x != NULL && jc->consumer->delivered.cseq == 0) {
+        ack_extend_free(jc); /* After a reset, the listed sequences name other deliveries. */
+    } else if (x != NULL && !x->passing) {
+        await_look(x);
+    }
 }
 
 void ack_extend_free(struct js_consumer *jc)
 {
     struct ack_extend *x = jc->client.extend;
     if (x == NULL) return;
-    LIST_FOREACH_SAFE (struct extended, m, &x->all, node) {
-        drop(x, m);
-    }
     wheel_stop(&x->timer);
-    map_free(&x->by_seq);
+    recall_free(&x->pass);
+    unacked_free(x->list);
     free(x);
     jc->client.extend = NULL;
 }

@@ -6,9 +6,9 @@
 #include "broker/js/common/asset_memory.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/clockwork.h"
 #include "broker/js/consumer/deliver.h"
-#include "broker/js/consumer/member_queue.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/push.h"
@@ -81,6 +81,7 @@ void engine_consumer_changed(struct js_consumer *jc)
         jc->leader.position = 0;
     else
         jc->leader.refused = true;
+    ack_extend_changed(jc);
     redeliver_reset(jc);
     jc->active = env_mono(jc->engine->o.env); /* a threshold that is new begins now */
     clockwork_idle_arm(jc);
@@ -93,7 +94,7 @@ void engine_consumer_end(struct js_consumer *jc)
     if (jc->push) push_close(jc);
     deliver_reset(jc);
     ack_free(jc);
-    member_queue_free(jc);
+    ack_extend_free(jc);
     unreadable_end(jc);
     struct wheel_entry *timers[] = {&jc->leader.redeliver, &jc->leader.pause, &jc->leader.idle,
                                     &jc->leader.pace, &jc->pin.timer};

@@ -3,13 +3,11 @@
 
 #include <string.h>
 
-#include "broker/core/sender.h"
 #include "broker/js/common/peer_messages.h"
 #include "broker/js/common/suspend.h"
-#include "broker/js/common/unacked.h"
 #include "broker/js/consumer/ack.h"
 #include "broker/js/consumer/ack_extend.h"
-#include "broker/js/consumer/member_queue.h"
+#include "broker/js/consumer/ack_report.h"
 #include "broker/js/consumer/pin.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/pull_queue.h"
@@ -85,9 +83,10 @@ bool deliver_send(struct js_consumer *jc,
 {
     struct engine *e = jc->engine;
     char reply[JS_REPLY_BYTES];
-    struct sender *receiver = NULL;
+    struct worker_search search = {.wanted = ack_extend_wants_worker(jc->consumer),
+                                   .accepts_onlooker = to->accepts_onlooker};
     struct message out = {.account = to->account,
-                          .receiver = &receiver,
+                          .search = consumer_tracks(jc->consumer) ? &search : NULL,
                           .subject = m->subject,
                           .reply = deliver_reply(jc, m, it, reply),
                           .header = m->header,
@@ -103,12 +102,9 @@ bool deliver_send(struct js_consumer *jc,
     if (pin.bytes != 0) *bytes += (int64_t)deliver_pin_bytes(m);
     size_t receivers = bare || pin.bytes != 0 ? deliver_more_headers(e, &out, bare, pin)
                                               : router_publish(e->o.router, &out);
-    if (receivers != 0) member_queue_sent(jc, it, to);
-    ack_extend_sent(jc, it, receiver != NULL && receiver->rate_limited ? receiver : NULL);
-    if (receivers == 1 && receiver != NULL && receiver->kind == SENDER_CLIENT &&
-        consumer_redelivers_on_loss(jc->consumer))
-        unacked_note(receiver, jc->consumer, it);
-    return receivers != 0;
+    if (receivers == 0 || worker_only_watched(&search)) return false;
+    ack_extend_sent(jc, it, search.best, to->subject);
+    return true;
 }
 
 int64_t
@@ -162,7 +158,7 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
 {
     struct pull_request *p = pull_find(jc->engine, d->request);
     if (p == NULL) {
-        ack_undeliverable(jc, d->items, d->count);
+        ack_report_unsent(jc, d->items, d->count);
         engine_frames_pull_end(jc->engine, jc->consumer->id, d->request, false);
         return d->count;
     }
@@ -185,12 +181,12 @@ static size_t deliver_out_pull(struct js_consumer *jc, const struct state_delive
         if (deliver_send(jc, &m, &d->items[i], &to, &bytes)) {
             ack_sent(jc, d->items[i].sseq);
         } else {
-            ack_undeliverable(jc, d->items + i, 1);
+            ack_report_unsent(jc, d->items + i, 1);
         }
         pull_sent(p, bytes);
         p = pull_find(jc->engine, d->request);
     }
-    if (i < d->count) ack_undeliverable(jc, d->items + i, d->count - i);
+    if (i < d->count) ack_report_unsent(jc, d->items + i, d->count - i);
     if (too_big) pull_withdraw(p, PULL_TOO_BIG);
     return d->count;
 }
@@ -212,7 +208,7 @@ static size_t deliver_out_push(struct js_consumer *jc, const struct state_delive
         if (rc == E_NOTFOUND) continue;
         if (rc != 0) return i;
         if (!deliver_send(jc, &m, &d->items[i], &to, &bytes)) {
-            ack_undeliverable(jc, d->items + i, d->count - i);
+            ack_report_unsent(jc, d->items + i, d->count - i);
             break;
         }
         push_sent(jc, bytes);
@@ -227,7 +223,7 @@ size_t deliver_out(struct js_consumer *jc, const struct state_delivery *d)
 {
     jc->client.no_room = false;
     if (d->holder != 0 && !recall_serves(jc->engine, d->holder)) {
-        ack_undeliverable(jc, d->items, d->count);
+        ack_report_unsent(jc, d->items, d->count);
         return d->count;
     }
     return jc->push ? deliver_out_push(jc, d) : deliver_out_pull(jc, d);
@@ -259,7 +255,7 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
         /* The leader has not heard yet that the front has come here. Its former node may be dead.
          */
         if (d->holder != 0 && recall_serves(e, d->holder))
-            ack_undeliverable(jc, d->items, d->count);
+            ack_report_unsent(jc, d->items, d->count);
         return;
     }
     jc->active = env_mono(e->o.env);
@@ -270,7 +266,7 @@ void deliver_applied(struct js_consumer *jc, const struct state_delivery *d)
     size_t out = sends ? deliver_out(jc, d) : 0;
     jc->cursor.patient = true;
     if (out < d->count && !unreadable_hold(jc, d, out))
-        ack_undeliverable(jc, d->items + out, d->count - out);
+        ack_report_unsent(jc, d->items + out, d->count - out);
     if (jc->consumer->num_pending == 0) store_cursor_close(&jc->cursor);
     store_cursor_rest(&jc->cursor);
 }

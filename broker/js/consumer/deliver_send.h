@@ -20,11 +20,12 @@ struct deliver_to {
     struct account *account;
     struct text subject;
     uint64_t holder; /* The front whose members of the consumer's group get it; 0: any member. */
+    bool accepts_onlooker;      /* As in struct worker_search. */
     char pin[JS_PIN_BYTES + 1]; /* The request's pin id if its consumer pins clients, else empty. */
 };
 
-/* Publishes one message. Returns whether a subscriber got it; *bytes is its size as pull requests
- * and flow control count it. */
+/* Publishes one message. Returns false if no subscriber got it, or only onlookers did. *bytes is
+ * its size as pull requests and flow control count it. */
 bool deliver_send(struct js_consumer *jc,
                   const struct store_msg *m,
                   const struct state_item *it,

@@ -227,10 +227,11 @@ static void pull_heartbeat(struct wheel_entry *w)
                   (unsigned long long)c->delivered.cseq, (unsigned long long)c->delivered.sseq);
 }
 
-static bool inbox_heard(struct engine *e, struct account *a, struct text inbox)
+static bool inbox_heard(struct pull_request *p)
 {
-    struct text own = imports_requester(&a, inbox);
-    return router_heard(e->o.router, a, own);
+    struct account *a = p->account;
+    struct text own = imports_requester(&a, p->inbox);
+    return router_heard_by_worker(p->consumer->engine->o.router, a, own, &p->had_worker);
 }
 
 static void pull_absence(struct wheel_entry *w)
@@ -253,7 +254,7 @@ static void pull_absent(struct pull_request *p)
 static void pull_watched(struct router_watch *w)
 {
     struct pull_request *p = CONTAINER_OF(w, struct pull_request, watch);
-    if (!inbox_heard(p->consumer->engine, p->account, p->inbox)) {
+    if (!inbox_heard(p)) {
         pull_absent(p);
     } else if (p->state == PULL_STATE_ABSENT) {
         p->held_end = PULL_GONE;
@@ -384,7 +385,7 @@ void pull_request(struct js_consumer *jc,
         p->request = front_request_ref(request);
         if (request != NULL) p->asked.holder = request->epoch->holder;
         front_request_tie(request, &p->tie, pull_cut);
-        if (!inbox_heard(e, a, inbox)) {
+        if (!inbox_heard(p)) {
             pull_absent(p); /* its SUB may be the client's next line */
         } else if (jc->client.naks_applied == jc->client.naks) {
             pull_tell(p);
@@ -509,15 +510,14 @@ bool pull_deliver(struct js_account *ja, const struct message *m)
 
 bool pull_address(struct pull_request *p, struct deliver_to *to)
 {
-    struct engine *e = p->consumer->engine;
-    if (!inbox_heard(e, p->account, p->inbox)) {
+    if (!inbox_heard(p)) {
         pull_absent(p);
         return false;
     }
-    *to = (struct deliver_to){.account = p->account, .subject = p->inbox};
+    *to = (struct deliver_to){p->account, p->inbox, .accepts_onlooker = !p->had_worker};
     if (!pin_used(p->consumer)) return true;
     memcpy(to->pin, p->pin, sizeof to->pin);
-    if (p->pin[0] == '\0') (void)pin_of(e->o.self, p->asked.id, to->pin);
+    if (p->pin[0] == '\0') (void)pin_of(p->consumer->engine->o.self, p->asked.id, to->pin);
     return true;
 }
 

@@ -24,8 +24,9 @@ struct pull_request {
     uint64_t behind; /* so many NAKs */
     struct mono sent_at;
     bool bytes_limited;
-    bool paused;   /* It waits for room, or deliveries that did are still held. */
-    unsigned held; /* Its deliveries that are committed and not sent yet. */
+    bool had_worker; /* See router_heard_by_worker. */
+    bool paused;     /* It waits for room, or deliveries that did are still held. */
+    unsigned held;   /* Its deliveries that are committed and not sent yet. */
     struct receivers_wait room;
     enum pull_state state;
     enum pull_end held_end; /* A status that overtook the last messages; PULL_GONE if none. */

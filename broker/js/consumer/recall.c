@@ -3,12 +3,12 @@
 
 #include <stdlib.h>
 
-#include "broker/js/common/unacked.h"
 #include "raft/propose.h"
 #include "store/base/array.h"
 #include "store/state/paged/pending.h"
 
-#define STEP_MESSAGES 64
+#define STEP_MESSAGES 128
+#define STEPS_AHEAD 64 /* After so many steps, a pass waits for its proposals. */
 
 struct recall_consumer {
     uint32_t id;
@@ -17,57 +17,61 @@ struct recall_consumer {
     uint64_t until_cseq;
 };
 
-static void add_consumers(struct recall *r, const struct stream *s, size_t *max)
+static void add_consumer(struct recall *r, const struct consumer *c, size_t *max)
 {
-    for (const struct consumer *c = NULL; (c = consumer_after(s, c)) != NULL;) {
-        if (c->pending.count == 0) continue;
-        ARRAY_ROOM(r->consumers, *max, r->count + 1, 16);
-        r->consumers[r->count++] = (struct recall_consumer){c->id, c->delivered.cseq};
-    }
+    if (c->pending.count == 0 || (r->wants != NULL && !r->wants(r, c))) return;
+    ARRAY_ROOM(r->consumers, *max, r->count + 1, 1);
+    r->consumers[r->count++] = (struct recall_consumer){c->id, c->delivered.cseq};
 }
 
 void recall_begin(struct recall *r)
 {
     size_t max = 0;
-    CHECK((r->holder != 0) != (r->fate != NULL) && r->consumers == NULL);
+    CHECK(r->verdict != NULL && r->consumers == NULL);
+    r->after = 0;
+    r->last = UINT64_MAX;
     /* A front also gets deliveries of other accounts, through imports. */
-    LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node)
-        add_consumers(r, js->stream, &max);
+    LIST_FOREACH (const struct js_stream, js, &r->engine->streams, node) {
+        for (const struct consumer *c = NULL; (c = consumer_after(js->stream, c)) != NULL;)
+            add_consumer(r, c, &max);
+    }
 }
 
-/* Apply ignores the command if the message was delivered again meanwhile. */
-static void take_back(struct engine *e, const struct consumer *c, const struct consumer_pending *p)
+void recall_begin_range(struct recall *r,
+                        const struct consumer *c,
+                        stream_seq first,
+                        stream_seq last)
 {
-    const struct command_ack ack = {.stream = c->stream->id,
-                                    .consumer = c->id,
-                                    .kind = ACK_UNSENT,
-                                    .cseq = p->cseq,
-                                    .seq_count = 1};
-    entry_put_ack(propose_open(e->o.group, 80), &ack, &p->sseq);
-    propose_close(e->o.group, NULL);
+    size_t max = 0;
+    CHECK(r->verdict != NULL && r->consumers == NULL && first != 0);
+    r->after = first - 1;
+    r->last = last;
+    add_consumer(r, c, &max);
 }
 
 static enum recall_result step_consumer(struct recall *r, struct consumer *c, uint64_t until_cseq)
 {
     struct pending_range page;
     struct consumer_pending p;
-    if (!pending_range_after(&c->pending, r->after, &page)) return RECALL_DONE;
+    struct ack_report report = {.consumer = c->engine};
+    bool any = false;
+    if (r->after >= r->last || !pending_range_after(&c->pending, r->after, &page) ||
+        page.first > r->last)
+        return RECALL_DONE;
     if (!pending_fetch(&c->pending, page.last) && ++r->tries < STORE_READ_TRIES)
-        return RECALL_READING;
+        return RECALL_WAITS;
     r->tries = 0;
     for (int n = 0; n < STEP_MESSAGES && pending_between(&c->pending, r->after, page.last, &p);
          n++) {
         r->after = p.sseq;
-        if (p.holder == 0 || p.delay_ns >= 0) continue;
-        if (r->fate != NULL) {
-            enum recall_fate fate = r->fate(r, c, &p);
-            if (fate == RECALL_LOST) unacked_propose_lost(r->engine, c, p.sseq, p.cseq);
-            if (fate == RECALL_UNSENT) take_back(r->engine, c, &p);
-        } else if (p.holder == r->holder && p.cseq <= until_cseq && r->lost(r, c, p.cseq)) {
-            take_back(r->engine, c, &p);
-            r->proposed = true;
-        }
+        if (p.delay_ns >= 0 || p.cseq > until_cseq) continue;
+        enum ack_verdict verdict = r->verdict(r, c, &p);
+        ack_report_add(&report, verdict, &p);
+        any |= verdict != VERDICT_NONE;
+        r->took_back |= verdict == VERDICT_LOST || verdict == VERDICT_UNSENT;
     }
+    ack_report_end(&report);
+    if (any) r->proposed = propose_newest(r->engine->o.group);
     pending_trim(r->engine->o.state);
     scheduler_count(r->engine->o.env, STEP_MESSAGES / 4);
     return RECALL_MORE;
@@ -75,10 +79,18 @@ static enum recall_result step_consumer(struct recall *r, struct consumer *c, ui
 
 enum recall_result recall_step(struct recall *r)
 {
-    if (r->count == 0 || !r->engine->started) return RECALL_DONE;
+    if (!r->engine->started) return RECALL_DONE;
+    if (r->count == 0 || r->steps >= STEPS_AHEAD) {
+        if (r->proposed != 0 && !propose_passed(r->engine->o.group, r->proposed))
+            return RECALL_WAITS;
+        r->proposed = r->steps = 0;
+        if (r->count == 0) return RECALL_DONE;
+    }
+    r->steps++;
     const struct recall_consumer *at = &r->consumers[r->count - 1];
     struct consumer *c = state_consumer_by_id(r->engine->o.state, at->id);
-    enum recall_result result = c == NULL ? RECALL_DONE : step_consumer(r, c, at->until_cseq);
+    bool gone = c == NULL || c->engine == NULL;
+    enum recall_result result = gone ? RECALL_DONE : step_consumer(r, c, at->until_cseq);
     if (result != RECALL_DONE) return result;
     r->after = 0;
     r->count--;

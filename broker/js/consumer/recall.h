@@ -1,48 +1,42 @@
-/* recall.h - takes back the deliveries that a front has lost, so that they come again at once and
- * not after ack_wait. Thread: loop.
+/* recall.h - a pass over the pending deliveries, in steps, which gives each of them a verdict
+ * (ack_report.h). It finds the deliveries of a front, of a lost client, or of a slow worker.
  *
  * From LEVEL_HOLDERS on, the leader names in each delivery the front that gets it, and the pending
  * message keeps that *holder*. Only the node on which the holder has an open epoch sends such a
  * delivery. A front remembers the last delivery that it got of each consumer, so the node that it
- * comes to next takes back exactly the later ones. */
+ * comes to next takes back exactly the later ones. Thread: loop. */
 #pragma once
 
-#include "broker/js/common/js.h"
-
-/* One pass over the messages that a front holds. */
-enum recall_fate {
-    RECALL_STAYS,
-    RECALL_LOST,   /* Its receiver is gone. The delivery counts towards max_deliver. */
-    RECALL_UNSENT, /* No client has got it. */
-};
+#include "broker/js/consumer/ack_report.h"
 
 struct recall {
     struct engine *engine;
-    uint64_t holder;
-    /* Returns whether to take back the delivery with this consumer sequence. */
-    bool (*lost)(struct recall *r, const struct consumer *c, uint64_t cseq);
-    /* In place of `holder` and `lost`, for gannet.redeliver_on_loss. */
-    enum recall_fate (*fate)(struct recall *r,
-                             const struct consumer *c,
-                             const struct consumer_pending *p);
+    /* Returns false if the pass may skip the consumer. May be NULL. */
+    bool (*wants)(struct recall *r, const struct consumer *c);
+    /* The pass does not ask about refused messages, nor about those delivered after its start. */
+    enum ack_verdict (*verdict)(struct recall *r,
+                                const struct consumer *c,
+                                const struct consumer_pending *p);
     struct recall_consumer *consumers; /* Those that remain; the pass is at the last one. */
     size_t count;
-    stream_seq after;
-    bool proposed;  /* It has taken something back. */
-    unsigned tries; /* Waits for the page after `after`. */
+    stream_seq after, last; /* The messages of that consumer that remain. */
+    bool took_back;         /* A verdict was VERDICT_LOST or VERDICT_UNSENT. */
+    uint64_t proposed;      /* The batch with its last verdict, or 0 (propose_newest). */
+    unsigned tries;         /* Waits for the page after `after`. */
+    unsigned steps;
 };
 
-enum recall_result { RECALL_DONE, RECALL_MORE, RECALL_READING };
+enum recall_result { RECALL_DONE, RECALL_MORE, RECALL_WAITS };
 
-/* Returns the number by which a front knows a consumer. */
-static inline uint64_t recall_consumer_key(struct text stream, struct text consumer)
-{
-    return map_hash(map_hash(0, stream), consumer);
-}
-
-/* Starts a pass. The caller has set `engine`, and either `holder` and `lost`, or `fate`. */
+/* Starts a pass over all consumers. The caller has set `engine`, `wants` and `verdict`. */
 void recall_begin(struct recall *r);
-/* Proposes to take back the next few messages. After RECALL_READING, wait a moment for the disk. */
+/* Starts a pass over a range of one consumer's messages. */
+void recall_begin_range(struct recall *r,
+                        const struct consumer *c,
+                        stream_seq first,
+                        stream_seq last);
+/* Judges the next few messages. After RECALL_WAITS, wait a moment for the disk or the log. A pass
+ * is done only when its verdicts are applied. */
 enum recall_result recall_step(struct recall *r);
 /* Harmless for a zeroed struct, and after RECALL_DONE. */
 void recall_free(struct recall *r);

@@ -1,11 +1,9 @@
 /* recall_guess.c - see recall_guess.h. */
 #include "broker/js/consumer/recall_guess.h"
 
-#include "store/state/paged/pending.h"
+#include "broker/js/consumer/ack_report.h"
 
 #define RECALL_NOTES 65536u /* Older deliveries wait for ack_wait. */
-/* Time for the acks of deliveries that did arrive, here or at another front that left the node. */
-#define RECALL_DELAY_NS (200 * (int64_t)NS_PER_MS)
 
 struct recall_note {
     log_index index;
@@ -36,27 +34,6 @@ void recall_guess_note(struct js_consumer *jc, const struct state_delivery *d)
     }
 }
 
-static void take_back(struct engine *e, struct consumer *c, struct recall_note *note)
-{
-    struct consumer_pending p;
-    note->target = 0;
-    /* Apply checks an UNSENT again, so a page that is on disk need not be read here. */
-    bool known = pending_resident(&c->pending, note->sseq);
-    if (known &&
-        (!pending_find(&c->pending, note->sseq, &p) || p.cseq != note->cseq || p.delay_ns >= 0))
-        return;
-    /* The delivery may have arrived, so it counts, unless that would use up max_deliver. */
-    bool counts = known && c->config.max_deliver <= 0;
-    struct command_ack ack = {.stream = c->stream->id,
-                              .consumer = c->id,
-                              .kind = counts ? ACK_NAK : ACK_UNSENT,
-                              .delay_ns = RECALL_DELAY_NS,
-                              .cseq = counts ? 0 : note->cseq,
-                              .seq_count = 1};
-    entry_put_ack(propose_open(e->o.group, 80), &ack, &note->sseq);
-    propose_close(e->o.group, NULL);
-}
-
 void recall_guess(struct engine *e,
                   const struct front_epoch *epoch,
                   struct recall_span span,
@@ -77,6 +54,8 @@ void recall_guess(struct engine *e,
         if (c == NULL) continue;
         if (c != asked) answer = wanted(ctx, c->engine);
         asked = c;
-        if (answer) take_back(e, c, note);
+        if (!answer) continue;
+        note->target = 0;
+        ack_report_guessed(c->engine, note->sseq, note->cseq);
     }
 }

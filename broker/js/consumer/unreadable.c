@@ -17,6 +17,7 @@
 
 #include "broker/js/common/runtime.h"
 #include "broker/js/consumer/ack_extend.h"
+#include "broker/js/consumer/ack_report.h"
 #include "broker/js/consumer/deliver_send.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/push.h"
@@ -142,7 +143,7 @@ struct unreadable_held {
     size_t from, count;
     size_t fetched; /* The items below this one were fetched ahead. */
     uint8_t tries;  /* The waits for item `from`. The consumer's cursor may be closed meanwhile. */
-    bool extended;  /* ack_extend.h knows its items. */
+    struct mono no_room_since; /* 0: it has not waited for room at its receiver. */
     struct state_item items[];
 };
 
@@ -174,6 +175,21 @@ uint64_t unreadable_held_count(const struct js_consumer *jc)
     for (const struct unreadable_held *h = jc->client.held; h != NULL; h = h->next)
         count += h->count;
     return count;
+}
+
+bool unreadable_report_held(struct js_consumer *jc)
+{
+    uint64_t now_ns = env_mono(jc->engine->o.env).ns;
+    bool any = false;
+    struct ack_report report = {.consumer = jc};
+    for (const struct unreadable_held *h = jc->client.held; h != NULL; h = h->next) {
+        if (h->no_room_since.ns == 0 || now_ns - h->no_room_since.ns > RATE_LIMIT_EXTENDS_NS)
+            continue;
+        ack_report_waiting(&report, h->items + h->from, h->count - h->from);
+        any = true;
+    }
+    ack_report_end(&report);
+    return any;
 }
 
 /* The messages of a filtered consumer may each lie in another block. Each is fetched once: in a
@@ -211,8 +227,8 @@ void unreadable_release(struct js_consumer *jc)
         h->from += deliver_out(jc, &d);
         h->tries = jc->cursor.tries;
         if (jc->client.no_room) {
-            if (!h->extended) ack_extend_held(jc, h->items + h->from, h->count - h->from);
-            h->extended = true;
+            if (h->no_room_since.ns == 0) h->no_room_since = env_mono(jc->engine->o.env);
+            ack_extend_held(jc);
             at = &h->next;
             continue;
         }

@@ -28,5 +28,8 @@ bool unreadable_page(struct js_consumer *jc,
 NODISCARD bool unreadable_hold(struct js_consumer *jc, const struct state_delivery *d, size_t from);
 void unreadable_release(struct js_consumer *jc); /* tries them again */
 void unreadable_end(struct js_consumer *jc);
+/* Restarts the ack_wait of the deliveries that wait for room at their receiver. Returns whether
+ * there are any. */
+bool unreadable_report_held(struct js_consumer *jc);
 /* Returns the number of messages in the deliveries that are held. */
 uint64_t unreadable_held_count(const struct js_consumer *jc);

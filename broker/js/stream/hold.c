@@ -86,7 +86,7 @@ static struct held *held_new(struct hold_queue *q, const struct message *m)
     q->bytes += bytes;
     h->m = *m;
     h->m.owner = (struct slice){0};
-    h->m.receiver = NULL;
+    h->m.search = NULL;
     h->m.holder = 0;
     h->m.group = (struct text){0};
     struct text *texts[] = {&h->m.subject, &h->m.reply, &h->m.deliver, &h->m.header, &h->m.body};

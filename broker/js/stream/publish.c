@@ -12,7 +12,7 @@
 #include "broker/auth/callout/callout.h"
 #include "broker/core/request_info.h"
 #include "broker/core/sender.h"
-#include "broker/core/slow_report.h"
+#include "broker/core/unacked/slow_report.h"
 #include "broker/js/common/reply_note.h"
 #include "broker/js/common/runtime.h"
 #include "broker/js/stream/atomic.h"

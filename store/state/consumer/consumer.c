@@ -530,7 +530,7 @@ static void pass_list(struct consumer *c)
 
 bool consumer_redelivers_on_loss(const struct consumer *c)
 {
-    return c != NULL && c->config.redeliver_on_loss && !c->local &&
+    return c != NULL && (c->config.redeliver_on_loss || BUG(LOST_WITHOUT_SETTING)) && !c->local &&
            state_level(c->stream->state) >= LEVEL_LOSS;
 }
 

@@ -56,7 +56,7 @@ struct consumer_config {
     struct text metadata; /* JSON as given, "" when absent */
     struct text dead_letter;  /* From the metadata (setting_keys.h); empty for none. */
     uint32_t max_per_subject; /* The same; 0 for no limit. */
-    bool extend_ack_wait;     /* The same; see broker/js/consumer/member_queue.h. */
+    bool extend_ack_wait;     /* The same; see broker/js/consumer/ack_extend.h. */
     bool redeliver_on_loss;   /* The same; see consumer_redelivers_on_loss. */
     int priority_policy;
     struct text *priority_groups;

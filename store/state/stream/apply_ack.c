@@ -47,7 +47,7 @@ static uint64_t ack_delay(struct consumer *c, const struct command_ack *command,
     return 1;
 }
 
-/* Restarts the wait of a message that is queued at its member (js/consumer/member_queue.h). */
+/* Restarts the wait of a message that waits at its worker (js/consumer/ack_extend.h). */
 static uint64_t ack_queued(struct consumer *c, const struct command_ack *command, stream_seq seq)
 {
     struct consumer_pending p;

@@ -478,7 +478,7 @@ def test_nothing_is_withdrawn_while_the_hub_hears_no_front(make_hub):
 
 
 @pytest.mark.parametrize("push", [True, False], ids=["push", "pull"])
-@pytest.mark.parametrize("loss", ["direct", "client", "front", "machine"])
+@pytest.mark.parametrize("loss", ["direct", "client", "machine"])
 def test_what_a_lost_member_held_goes_to_the_others(make_hub, loss, push):
     hub = make_hub(3)
     node = hub.nodes[0]
@@ -494,7 +494,7 @@ def test_what_a_lost_member_held_goes_to_the_others(make_hub, loss, push):
         lost.close()
     else:
         lost.request(acked.reply)
-        there.send_signal(signal.SIGKILL if loss == "front" else signal.SIGSTOP)
+        there.send_signal(signal.SIGSTOP)
     again = kept.next(WAIT_S)
     assert (again.data, deliveries(again)) == (b"held", 2)
     publish(node, *[b"new"] * 6)

@@ -178,7 +178,7 @@ def test_a_stalled_workers_job_comes_again_in_the_end(env, end):
     assert sequences(admin.fetch("S", "C", 1, timeout=WAIT_S)) == [1]
 
 
-def test_a_stalled_worker_keeps_its_newest_jobs_beyond_the_limit_of_runs(env):
+def test_a_stalled_worker_keeps_all_its_jobs_however_it_has_acknowledged(env):
     home, away = start(env, "leaf", worker="max_bytes_per_second: 1")
     admin, worker, count = home.login("free"), away.login("a"), 2 * 8400
     for _ in range(count):
@@ -189,8 +189,7 @@ def test_a_stalled_worker_keeps_its_newest_jobs_beyond_the_limit_of_runs(env):
     for job in inbox.take(count, 60)[::2]:
         worker.ack(job, b"")
     stall(worker)
-    assert sequences(inbox.take(256, 60)) == list(range(2, 514, 2))  # The oldest runs were forgotten.
-    assert inbox.none(1)
+    assert inbox.none(16)
 
 
 def test_a_client_cannot_pass_the_hubs_limit_with_reports(env):

@@ -3,10 +3,12 @@
 The workers here pause to be slow. A pause is a small part of the ack wait, and no test asserts a duration."""
 
 import json
+import signal
 import time
 
 import pytest
 
+import paths
 from js_helpers import SECOND, consumer, make, publish, sequences
 from natsraw import ack_info
 from servers import eventually
@@ -66,9 +68,10 @@ def test_a_skipped_message_comes_again_while_its_member_works(env):
     assert sequences(list(sub.msgs)) == [2] and message is not queue[-1]
 
 
-def test_the_messages_of_a_stopped_member_go_to_the_one_that_works(env):
+@pytest.mark.parametrize("kind", [paths.DIRECT, paths.FRONT])
+def test_the_messages_of_a_stopped_member_go_to_the_one_that_works(env, kind):
     env.only_gannet()
-    node = env.server().wait_jetstream()
+    node = paths.Path(paths.Servers(env, kind))
     worker, stopped = node.client(), node.client()
     make(worker)
     publish(worker, "s.a", 400)  # Before there is a consumer, since this may take longer than the ack wait.
@@ -86,14 +89,14 @@ def test_the_messages_of_a_stopped_member_go_to_the_one_that_works(env):
     waiting.msgs.clear()
     assert len(queue) + len(lost) == 400
     again = set()
-    for message in queue:
+    for message in queue[:70]:  # The worker does not get far enough to pass the other's messages.
         work(worker, [message], 0.1)
         worker.flush()
         stopped.flush()
         again = set(sequences([*working.msgs, *waiting.msgs]))
         if again >= lost:
             break
-    assert again == lost and message is not queue[-1]
+    assert again == lost
 
 
 def test_a_worker_that_stalled_once_causes_no_storm_afterwards(env):
@@ -102,12 +105,14 @@ def test_a_worker_that_stalled_once_causes_no_storm_afterwards(env):
     group(client, deliver_subject="deliver.g", deliver_group="g")
     publish(client, "s.a", 200)
     sub = member(client)
-    first, second = sub.take(200, 20), sub.take(200, 20)
+    first, second = sub.take(200, 20), []
+    while len(set(sequences(second))) < 200:  # The oldest message may come twice before the rest.
+        second.append(sub.next(20))
     work(client, first, 0)
     publish(client, "s.a", 10)
     work(client, second + sub.take(10))  # The new events wait behind duplicates, which are settled already.
     client.flush()
-    assert client.api("CONSUMER.INFO.S.g")["delivered"]["consumer_seq"] == 410
+    assert client.api("CONSUMER.INFO.S.g")["delivered"]["consumer_seq"] == 200 + len(second) + 10
 
 
 def test_a_worker_that_moves_to_another_node_keeps_its_queue(env):
@@ -128,3 +133,40 @@ def test_a_worker_that_moves_to_another_node_keeps_its_queue(env):
     work(second, queue[20:-1])
     second.double_ack(queue[-1])
     assert second.api("CONSUMER.INFO.S.g")["delivered"]["consumer_seq"] == 300
+
+
+def test_a_worker_keeps_its_old_and_its_new_queue_when_its_front_restarts(env):
+    env.only_gannet()
+    path = paths.Path(paths.Servers(env, paths.FRONT))
+    owner, first = path.owner(), path.client()
+    group(owner, deliver_subject="deliver.g", deliver_group="g")
+    sub = member(first)
+    publish(owner, "s.a", 100)
+    queue = sub.take(100, 20)
+    path.entry.kill()
+    path.entry.start()
+    second = path.client()
+    second.ack(queue[0])
+    sub = member(second)
+    publish(owner, "s.a", 5)
+    work(second, queue[1:], 0.05)  # This takes more than two ack waits.
+    for message in sub.take(5, 20):
+        second.double_ack(message)
+    assert owner.api("CONSUMER.INFO.S.g")["delivered"]["consumer_seq"] == 105
+
+
+def test_acks_that_waited_in_a_paused_front_come_before_a_redelivery(env):
+    env.only_gannet()
+    path = paths.Path(paths.Servers(env, paths.FRONT))
+    owner, worker = path.owner(), path.client()
+    make(owner)
+    consumer(owner, "S", "g", ack_wait=7 * SECOND, metadata=EXTEND, deliver_subject="deliver.g", deliver_group="g")
+    sub = member(worker)
+    publish(owner, "s.a", 3)
+    queue = sub.take(3, 20)
+    path.entry.send_signal(signal.SIGSTOP)
+    work(worker, queue, 0)
+    time.sleep(8.5)  # The hub closes the link after five seconds, and the first message is overdue after eight.
+    path.entry.send_signal(signal.SIGCONT)
+    eventually(lambda: owner.api("CONSUMER.INFO.S.g")["num_ack_pending"] == 0, 20)
+    assert owner.api("CONSUMER.INFO.S.g")["delivered"]["consumer_seq"] == 3
