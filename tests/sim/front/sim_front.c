@@ -118,7 +118,8 @@ static void step(struct sim *s, unsigned per_mille)
 static const char *waiting(void)
 {
     const char *what = sim_front_clients_waiting();
-    return what != NULL ? what : sim_front_owners_waiting();
+    if (what == NULL) what = sim_front_owners_waiting();
+    return what != NULL ? what : sim_front_workers_waiting();
 }
 
 void sim_front_run(struct sim *s, unsigned nodes)
@@ -140,6 +141,7 @@ void sim_front_run(struct sim *s, unsigned nodes)
     }
     if (!sim_env_call(w->client_env, sim_front_channels_start, w)) sim_fail(s, "the clients died");
     if (!sim_env_call(w->client_env, sim_front_owners_start, w)) sim_fail(s, "the clients died");
+    if (!sim_env_call(w->client_env, sim_front_workers_start, w)) sim_fail(s, "the clients died");
     connected_ns = s->now_ns + 20 * NS_PER_MS;
     const struct fault_target target = sim_js_fault_target(w);
     unsigned per_mille = (unsigned)sim_log_uniform(s, 20, 300);

@@ -28,3 +28,10 @@ void sim_front_channels_start(void *ctx);
 /* The same. */
 void sim_front_owners_start(void *ctx);
 const char *sim_front_owners_waiting(void);
+
+/* ---- sim_front_workers.c ---- */
+
+/* The same. */
+void sim_front_workers_start(void *ctx);
+/* Call it once the other clients have everything. The first call starts the workers' probes. */
+const char *sim_front_workers_waiting(void);
