@@ -42,6 +42,10 @@ DIFFERENCES = {
         (NO_JETSTREAM, FRONT, LEAF),
         "A delivery that has left the hub counts, also if its client unsubscribes before it arrives.",
     ),
+    "worker-behind-server": Difference(
+        (NO_JETSTREAM, LEAF),
+        "Only a front tells the hub when a worker closes, and which member of a group gets a message.",
+    ),
     "silent-refusal": Difference(
         (FRONT, LEAF),
         "The permissions are those of the link's login. The link drops a denied message, and the client gets no -ERR.",
@@ -79,6 +83,14 @@ class HubClient(natsraw.Client):
         return ack
 
 
+class Texts(NamedTuple):
+    """One account's parts of the servers' configs."""
+
+    at_hub: str = ""
+    at_edge: str = ""
+    remote: str = ""
+
+
 class Servers:
     """The servers of one path: `hub` has the streams, and `edge` is the server before it, if the path has one."""
 
@@ -88,6 +100,7 @@ class Servers:
         size = 3 if faults or kind in (FOLLOWER, NO_JETSTREAM, FRONT) else 1
         self.hub = Cluster(env.server(name=f"n{i + 1}", start=False) for i in range(size))
         self.edge = env.server(name="edge", start=False) if kind in (NO_JETSTREAM, FRONT, LEAF) else None
+        self.together: list[Path] = []  # Paths whose accounts exist side by side; otherwise each replaces the last.
         self.leaf_ports = {node.name: free_port() for node in self.hub}
         for node in self.hub if faults else ():
             injection.MachineFaults(node)
@@ -120,20 +133,21 @@ class Path:
         self.account = f"T{next(servers.numbers)}"
         self.clients: list[natsraw.Client] = []
         self.entry: Node | None = None  # The server that the path's clients connect to.
+        self.texts = Texts()
 
     def differs(self, row: str) -> bool:
         """Returns whether this row of DIFFERENCES applies to the path."""
         return self.kind in DIFFERENCES[row].paths
 
-    def configure(self, jetstream: str = "", permissions: str = "", more: str = "") -> "Path":
+    def configure(self, jetstream: str = "", permissions: str = "", more: str = "", login: str = "") -> "Path":
         """Creates the account, or changes it by a reload.
 
         `jetstream` has its JetStream limits, and `more` its other keys. `permissions` are those of the login by which
-        the path enters the hub: the client's own, or the link's.
+        the path enters the hub: the client's own, or the link's. `login` has further keys of that user.
         """
         servers, name = self.servers, self.account
         rights = f", permissions {{ {permissions} }}" if permissions else ""
-        user = f"{{user: {name}, password: p{rights}}}"
+        user = f"{{user: {name}, password: p{rights}{f', {login}' if login else ''}}}"
         users, guest = f"{{user: {name}-owner, password: p}}", ""
         if self.kind == IMPORT:
             exports = [f'{{service: "{subject}", response_type: stream}}' for subject in SERVICES]
@@ -146,15 +160,15 @@ class Path:
             users += f", {user}"
         limits = f"{{ {jetstream} }}" if jetstream else "enabled"
         at_hub = f"{name} {{ jetstream: {limits}, users: [{users}]\n{more} }}\n{guest}"
+        own = "jetstream: enabled, " * (self.kind == LEAF) + f"users: [{{user: {name}, password: p}}]"
+        urls = ", ".join(f'"nats://{name}:p@127.0.0.1:{port}"' for port in servers.leaf_ports.values())
+        at_edge = at_hub if self.kind == NO_JETSTREAM else f"{name} {{ {own} }}"
+        self.texts = Texts(at_hub, at_edge, f"{{ urls: [{urls}], account: {name} }}")
+        every = Texts(*map("\n".join, zip(*(path.texts for path in servers.together or [self]), strict=True)))
         for node in servers.hub:
-            node.reload(servers.config(node, at_hub, ""))
-        if self.kind == NO_JETSTREAM:
-            servers.edge.reload(servers.config(servers.edge, at_hub, ""))
-        elif servers.edge:
-            own = "jetstream: enabled, " * (self.kind == LEAF) + f"users: [{{user: {name}, password: p}}]"
-            urls = ", ".join(f'"nats://{name}:p@127.0.0.1:{port}"' for port in servers.leaf_ports.values())
-            remote = f"{{ urls: [{urls}], account: {name} }}"
-            servers.edge.reload(servers.config(servers.edge, f"{name} {{ {own} }}", remote))
+            node.reload(servers.config(node, every.at_hub, ""))
+        if servers.edge:
+            servers.edge.reload(servers.config(servers.edge, every.at_edge, every.remote))
         self.entry = servers.edge or servers.hub[0]
         if self.kind == FOLLOWER:
             self.entry = servers.hub.others(servers.hub.leader())[0]

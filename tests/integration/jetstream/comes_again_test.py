@@ -1,0 +1,245 @@
+"""Each row of the manual's table "When a message comes again", on each path.
+
+A test runs four cases side by side: a push group and a pull consumer, each in an account without onlookers and in one
+where a client on every server subscribes to `>`. No test asserts a duration."""
+
+import contextlib
+import json
+import signal
+import time
+
+import pytest
+
+import fronts
+import natsraw
+import paths
+from js_helpers import SECOND, consumer, info, make, sequences
+from natsraw import ack_info
+from servers import WAIT_S, eventually
+
+EXTEND = {"gannet.extend_ack_wait": "true"}
+ON_LOSS = {"gannet.redeliver_on_loss": "true"}
+ACK_WAIT_S = 2
+NEVER = 3600 * SECOND
+
+
+class Case:
+    """One consumer of its own subject, and the worker that has joined it last."""
+
+    def __init__(self, path, kind, watched, label, **config):
+        self.path, self.kind, self.name = path, kind, f"{kind}-{label}{'-watched' * watched}"
+        self.owner, self.client, self.sub, self.jobs = path.owner(), None, None, []
+        if kind == "push":
+            config |= {"deliver_subject": f"deliver.{self.name}", "deliver_group": "g"}
+        consumer(self.owner, "S", self.name, filter_subject=f"s.{self.name}", **{"ack_wait": NEVER} | config)
+
+    def __repr__(self):
+        return self.name
+
+    def info(self):
+        return info(self.owner, "S", self.name)
+
+    def has_worker(self):
+        """Asks each node, since a follower counts only the pulls of its own clients."""
+        for node in self.path.servers.hub:
+            with node.login(f"{self.path.account}-owner") as owner:
+                state = info(owner, "S", self.name)
+            if state.get("push_bound") or state["num_waiting"]:
+                return True
+        return False
+
+    def join(self, client=None):
+        self.client = client or self.path.client()
+        if self.kind == "push":
+            self.sub = self.client.sub(f"deliver.{self.name}", "g")
+        else:
+            self.sub = self.client.sub(self.client.new_inbox())
+            self.client.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{self.name}", json.dumps({"batch": 1000}), self.sub.subject)
+        self.client.flush()
+
+    def publish(self, count):
+        for _ in range(count - 1):
+            self.owner.pub(f"s.{self.name}")
+        self.owner.js_pub(f"s.{self.name}")
+
+    def deliveries(self):
+        return self.info()["delivered"]["consumer_seq"]
+
+    def finish(self, jobs):
+        for job in jobs:
+            self.client.ack(job)
+
+    def wait_done(self):
+        eventually(lambda: self.info()["num_ack_pending"] == 0, 3 * WAIT_S, f"the acks of {self}")
+
+
+@pytest.fixture
+def cases_of():
+    """Returns a function that makes the four cases for each config, which it takes by name."""
+    made = []
+
+    def cases(servers, login="", **configs):
+        servers.env.only_gannet()
+        accounts = [paths.Path(servers), paths.Path(servers)]
+        made.extend(accounts)
+        servers.together = accounts
+        for path in accounts:
+            make(path.configure(login=login).owner())
+        watched = accounts[1]
+        onlookers = [watched.client(), *(node.login(f"{watched.account}-owner") for node in servers.hub)]
+        watched.clients += onlookers
+        for onlooker in onlookers:
+            onlooker.sub(">")
+            onlooker.flush()
+        return [
+            Case(path, kind, path is watched, label, **config)
+            for label, config in configs.items()
+            for path in accounts
+            for kind in ("push", "pull")
+        ]
+
+    yield cases
+    for path in made:
+        path.servers.together = []
+        with contextlib.suppress(OSError, natsraw.NatsError):
+            path.close()
+
+
+def hand_out(cases, count):
+    for case in cases:
+        case.join()
+    for case in cases:
+        case.publish(count)
+    for case in cases:
+        case.jobs = case.sub.take(count, WAIT_S)
+
+
+def test_a_worker_closes_its_connection(path, cases_of):
+    cases = cases_of(path.servers, setting={"metadata": ON_LOSS}, plain={})
+    hand_out(cases, 3)
+    for case in cases:
+        case.client.double_ack(case.jobs[1])
+        case.client.close()
+    for case in cases:
+        eventually(lambda case=case: not case.has_worker(), WAIT_S, f"the end of the worker of {case}")
+        case.join()
+    at_once = [case for case in cases if "setting" in case.name and not path.differs("worker-behind-server")]
+    for case in at_once:
+        again = case.sub.take(2, WAIT_S)
+        assert sequences(again) == sequences(case.jobs[::2]), case
+        assert [ack_info(job)["delivered"] for job in again] == [2, 2], case
+    assert cases[-1].sub.none(0.3)
+    assert [case.deliveries() for case in cases] == [5 if case in at_once else 3 for case in cases]
+
+
+def test_a_worker_leaves_before_its_message_is_sent(path, cases_of):
+    cases = cases_of(path.servers, once={"max_deliver": 1})
+    for case in cases:
+        case.join()
+        eventually(case.has_worker, WAIT_S, f"the worker of {case}")
+        case.client.close()
+    for case in cases:
+        eventually(lambda case=case: not case.has_worker(), WAIT_S, f"the end of the worker of {case}")
+        case.publish(1)
+        case.join()
+        assert ack_info(case.sub.next(WAIT_S))["delivered"] == 1, case
+
+
+def test_one_message_is_slow_and_then_the_worker_hangs(path, cases_of):
+    cases = cases_of(path.servers, extend={"metadata": EXTEND, "ack_wait": ACK_WAIT_S * SECOND})
+    exact = [case for case in cases if case.kind == "pull" or not path.differs("worker-behind-server")]
+    hand_out(cases, 30)
+    for case in cases:
+        case.finish(case.jobs[:5])
+    for case in exact:
+        assert sequences([case.sub.next(WAIT_S)]) == sequences([case.jobs[5]]), case
+    for case in cases:
+        case.finish(case.jobs[5:20])
+    for case in cases:
+        again, unfinished = set(), set(sequences(case.jobs[20:]))
+        while again < unfinished:
+            again |= set(sequences([case.sub.next(WAIT_S)]))
+        assert again == unfinished, case
+
+
+def test_a_rate_limit_delays_the_acks(path, cases_of):
+    count = 60  # The two workers of an account need one and a half ack waits.
+    cases = cases_of(path.servers, "max_msgs_per_second: 40", plain={"ack_wait": ACK_WAIT_S * SECOND})
+    hand_out(cases, count)
+    for case in cases:
+        case.finish(case.jobs)
+    for case in cases:
+        case.wait_done()
+    assert [case.deliveries() for case in cases] == [count] * len(cases)
+
+
+def own_servers(env, kind):
+    env.only_gannet()
+    return paths.Servers(env, kind)
+
+
+@pytest.mark.parametrize("kind", paths.ALL)
+def test_the_server_of_a_worker_stops_or_is_killed(env, kind, cases_of):
+    cases = cases_of(own_servers(env, kind), once={"metadata": ON_LOSS | EXTEND, "max_deliver": 1})
+    entry = cases[0].path.entry
+    for case in cases:
+        case.path.entry = entry
+    for rounds, number in enumerate((signal.SIGTERM, signal.SIGKILL), 1):
+        hand_out(cases, 5)
+        entry.stop(number)
+        entry.start()
+        time.sleep(1.5)  # A hub judges a closed link after a second.
+        for case in cases:
+            case.owner, case.client = case.path.owner(), case.path.client()
+            eventually(lambda case=case: case.client.api("INFO", timeout=1), 3 * WAIT_S, "JetStream")
+            assert case.info()["num_ack_pending"] == 5, case
+            case.finish(case.jobs)
+            case.wait_done()
+            assert case.deliveries() == 5 * rounds, case
+
+
+@pytest.mark.parametrize("kind", paths.ALL)
+def test_the_server_of_a_worker_falls_silent(env, kind, cases_of):
+    servers = own_servers(env, kind)
+    cases = cases_of(servers, setting={"metadata": ON_LOSS}, plain={})
+    entry = cases[0].path.entry
+    for case in cases:
+        case.path.entry = entry
+    at_once = [case for case in cases if "setting" in case.name and kind == paths.FRONT]
+    if kind == paths.FRONT:
+        other = env.server(name="other", start=False).configure(entry.config_text).start()
+        for front in (entry, other):
+            eventually(lambda front=front: front.json("/leafz")["leafnodes"] == 6, WAIT_S, "all links")
+    hand_out(cases, 2)
+    entry.send_signal(signal.SIGSTOP)
+    for case in at_once:
+        case.join(case.path.owner())
+    for case in at_once:
+        assert sequences(case.sub.take(2, WAIT_S)) == sequences(case.jobs), case
+    time.sleep(0.3 if at_once else 2.5)  # A hub judges a silence after two seconds.
+    entry.send_signal(signal.SIGCONT)
+    for case in cases:
+        case.owner = eventually(case.path.owner, WAIT_S)
+        assert eventually(case.deliveries, WAIT_S) == (4 if case in at_once else 2), case
+
+
+def test_a_delivery_is_lost_on_the_way_to_a_front(env):
+    env.only_gannet()
+    with contextlib.closing(fronts.Hub(env, 1)) as hub:
+        owner = hub.nodes.start().wait_jetstream()[0].client()
+        make(owner)
+        front = hub.front()
+        fronts.wait_served(front)
+        path = type("Path", (), {"owner": lambda: owner, "client": front.client})
+        cases = [Case(path, kind, True, "once", max_deliver=1) for kind in ("push", "pull")]
+        onlookers = [server.client().sub(">") for server in (front, hub.nodes[0])]
+        hand_out(cases, 1)
+        hub.cables["n1"].to_front.clear()
+        for case in cases:
+            case.publish(1)
+            eventually(lambda case=case: case.deliveries() == 2, WAIT_S)
+        hub.cables["n1"].cut()
+        for case in cases:
+            again = ack_info(case.sub.next(WAIT_S))
+            assert (again["delivered"], again["stream_seq"] in sequences(case.jobs)) == (1, False), case
+        assert onlookers
