@@ -6,6 +6,7 @@
 #include "broker/leaf/leaf_link.h"
 
 #define WITHHOLD_NS (250 * NS_PER_MS) /* At least; also the time for the clients' last acks. */
+#define NOTICE_NS (500 * NS_PER_MS)   /* For a client to notice the end of its input, and close. */
 #define STEP_NS_MAX (1500 * NS_PER_MS)
 #define STOP_NS_MAX (18 * NS_PER_S) /* While the hub goes on completing requests. */
 #define POLL_NS (2 * NS_PER_MS)
@@ -83,12 +84,30 @@ static void leave_answers(struct env_timer *t)
 static void close_clients(struct env_timer *t)
 {
     struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
-    bool busy = hub_is_working(s) || shares_is_draining(s->listener);
-    if (waits(s, has_clients(s) && (step_ns(s) < WITHHOLD_NS || busy))) return;
+    if (waits(s, has_clients(s) && step_ns(s) < NOTICE_NS)) return;
     LIST_FOREACH_SAFE (struct conn, c, &s->listener->conns, in_listener) {
         if (is_client(c)) conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
     }
     next_step(s, leave_answers);
+}
+
+/* The front reads on, so it gets the acks and requests that a client writes before it notices. */
+static void end_output(struct env_timer *t)
+{
+    struct front_stop *s = CONTAINER_OF(t, struct front_stop, timer);
+    bool busy = hub_is_working(s) || shares_is_draining(s->listener);
+    if (waits(s, has_clients(s) && (step_ns(s) < WITHHOLD_NS || busy))) return;
+    LIST_FOREACH_SAFE (struct conn, c, &s->listener->conns, in_listener) {
+        if (!is_client(c) || c->state >= CONN_ENDING) continue;
+        bool plain = c->state == CONN_OPEN && c->kind == NULL;
+        if (plain) conn_flush(c);
+        if (plain && c->out.bytes == 0 && sock_end_output(c->sock)) {
+            conn_subs_clear(c);
+        } else {
+            conn_end(c, PROTO_NONE, CLOSE_SHUTDOWN);
+        }
+    }
+    next_step(s, close_clients);
 }
 
 void front_stop_start(struct front_stop *s)
@@ -107,6 +126,6 @@ void front_stop_start(struct front_stop *s)
         c->moving = true;
         if (c->state != CONN_TLS) conn_timer_start(c, 2 * STEP_NS_MAX); /* In place of a ping. */
     }
-    env_timer_init(l->o.env, &s->timer, close_clients);
-    next_step(s, close_clients);
+    env_timer_init(l->o.env, &s->timer, end_output);
+    next_step(s, end_output);
 }

@@ -24,7 +24,7 @@ struct front_stop {
 };
 
 /* The caller has set the fields above the timer, and accepts no more clients. `done` is called
- * later, within five seconds, or within 20 while the hub goes on completing requests. */
+ * later, within six seconds, or within 20 while the hub goes on completing requests. */
 void front_stop_start(struct front_stop *s);
 /* Leaves these answers with the hub. It does nothing on a server that is no front. */
 void front_stop_hand_over(struct front *front, const struct answers *answers);

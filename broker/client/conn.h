@@ -33,6 +33,7 @@ struct conn_sub {
     struct sub sub; /* in_conn: conn.subs */
     struct text sid;
     bool filtered; /* some of it is denied: look at each message */
+    bool works;    /* It has been the worker of a consumer's delivery (core/worker.h). */
     char bytes[];  /* subject, queue, sid */
 };
 

@@ -51,7 +51,7 @@ bool conn_subs_leave(struct conn *c)
 {
     bool any = false;
     LIST_FOREACH_SAFE (struct conn_sub, s, &c->subs, sub.in_conn) {
-        if (!router_watched(s->sub.account, s->sub.subject)) continue;
+        if (!s->works && !router_watched(s->sub.account, s->sub.subject)) continue;
         sub_drop(c, s);
         any = true;
     }
@@ -169,7 +169,7 @@ void conn_put_payload(struct conn *c, uint8_t *to, const struct message *m)
 }
 
 /* A client that may not acknowledge is no worker, but the message has not missed its client. */
-static void offer_as_worker(const struct sub *sub, const struct message *m)
+static void offer_as_worker(struct sub *sub, const struct message *m)
 {
     struct sender *s = sub->conn->sender;
     struct worker w = {.sender = s,
@@ -177,6 +177,7 @@ static void offer_as_worker(const struct sub *sub, const struct message *m)
                        .rank = worker_rank_of(m, sub->looks_on, sub->queue),
                        .limited = shares_is_limited(sub->conn)};
     if (sub->key == m->member) w.rank = WORKER_MEMBER;
+    CONTAINER_OF(sub, struct conn_sub, sub)->works |= w.rank != WORKER_ONLOOKER;
     bool listed = w.rank != WORKER_ONLOOKER && (w.limited || m->search->wanted);
     if (listed && s->grants == NULL && !permissions_publish(s->rights, m->reply)) {
         m->search->taken = true;

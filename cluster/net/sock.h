@@ -47,7 +47,15 @@ struct sock_ops {
     ptrdiff_t (*write)(struct sock *s, const struct sock_part *parts, size_t count);
     void (*resume)(struct sock *s); /* read again after room gave 0 */
     void (*close)(struct sock *s);  /* closed() follows, later */
+    /* Ends the output after what `write` has taken, and drops later writes. The input goes on until
+     * the peer closes. Returns false if it cannot. May be NULL. */
+    bool (*end_output)(struct sock *s);
 };
+
+static inline bool sock_end_output(struct sock *s)
+{
+    return s->ops->end_output != NULL && s->ops->end_output(s);
+}
 
 #define NET_ADDRESSES_MAX 32
 #define NET_ADDRESS_BYTES 64

@@ -167,6 +167,11 @@ static void proxy_resume(struct sock *s)
     below_of(s)->ops->resume(below_of(s));
 }
 
+static bool proxy_end_output(struct sock *s)
+{
+    return sock_end_output(below_of(s));
+}
+
 static void proxy_close(struct sock *s)
 {
     below_of(s)->ops->close(below_of(s));
@@ -175,8 +180,10 @@ static void proxy_close(struct sock *s)
 struct sock *
 sock_proxy_new(struct sock *below, void (*named)(void *ctx, const char *address), void *ctx)
 {
-    static const struct sock_ops ops = {
-        .write = proxy_write, .resume = proxy_resume, .close = proxy_close};
+    static const struct sock_ops ops = {.write = proxy_write,
+                                        .resume = proxy_resume,
+                                        .close = proxy_close,
+                                        .end_output = proxy_end_output};
     static const struct sock_events events = {.data = on_data,
                                               .room = on_room,
                                               .drained = on_drained,

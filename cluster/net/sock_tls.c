@@ -442,8 +442,14 @@ static const struct sock_events below_events = {.data = below_data,
                                                 .drained = below_drained,
                                                 .closed = below_closed};
 
+static bool tls_end_output(struct sock *s)
+{
+    struct sock_tls *t = tls_of(s);
+    return t->state == TLS_OPEN && t->out_bytes == 0 && sock_end_output(t->below);
+}
+
 static const struct sock_ops sock_tls_ops = {
-    .write = tls_write,
+    .end_output = tls_end_output, .write = tls_write,
     .resume = tls_resume,
     .close = tls_close,
 };

@@ -66,6 +66,7 @@ struct sock_uv {
     char peer[NET_ADDRESS_BYTES];
     bool owner_busy; /* It is processing a read, or has paused. */
     bool told_broken, input_wanted;
+    bool output_ended;
     int failure;     /* The errno of a failure that is not reported yet, or 0. */
 };
 
@@ -278,7 +279,7 @@ static ptrdiff_t uv_sock_write(struct sock *sock, const struct sock_part *parts,
     if (s->closing) return E_NET;
     for (size_t i = 0; i < count; i++)
         total += parts[i].bytes;
-    if (s->failure != 0) return (ptrdiff_t)total;
+    if (s->failure != 0 || s->output_ended) return (ptrdiff_t)total;
     while (taken < total) {
         ssize_t n = send_parts(s->fd, parts + at, count - at, skip);
         if (n < 0 && errno != EAGAIN) return sock_write_failed(s, errno) ? (ptrdiff_t)total : E_NET;
@@ -305,7 +306,15 @@ static void uv_sock_close(struct sock *sock)
     sock_end(sock_self(sock), E_CANCELED, false);
 }
 
+static bool uv_sock_end_output(struct sock *sock)
+{
+    struct sock_uv *s = sock_self(sock);
+    s->output_ended = !s->closing && shutdown(s->fd, SHUT_WR) == 0;
+    return s->output_ended;
+}
+
 static const struct sock_ops sock_uv_ops = {
+    .end_output = uv_sock_end_output,
     .write = uv_sock_write,
     .resume = uv_sock_resume,
     .close = uv_sock_close,

@@ -9,6 +9,7 @@ import pytest
 
 import fronts
 import natsraw
+from js_helpers import SECOND, consumer, info
 from servers import WAIT_S, eventually
 
 
@@ -195,3 +196,25 @@ def test_a_front_and_its_node_that_stop_at_once_answer_every_request(make_hub, f
         client.wait(lambda: False, WAIT_S, "the end of the connection")
     late = answers_at(front.start())[1].take(500 - len(early.msgs), WAIT_S)
     assert [answer.json()["seq"] for answer in (*early.msgs, *late)] == list(range(1, 501))
+
+
+def test_a_stopping_front_delivers_nothing_new_and_reads_until_its_client_closes(make_hub):
+    hub = make_hub()
+    owner, front = hub.nodes[0].client(), served(hub.front())
+    consumer(owner, "S", "c", deliver_subject="work", ack_wait=3600 * SECOND, max_deliver=1)
+    worker = front.client()
+    jobs = worker.sub("work")
+    owner.js_pub("s.a")
+    job = jobs.next(WAIT_S)
+    front.send_signal(signal.SIGTERM)
+    eventually(lambda: refuses(front), WAIT_S, "the stop", every=0.005)
+    owner.js_pub("s.a")
+    worker.sock.settimeout(WAIT_S)
+    last_words = b"".join(iter(lambda: worker.sock.recv(4096), b""))
+    worker.sock.sendall(b"PUB %s 0\r\n\r\n" % job.reply.encode())
+    front.stop()
+    assert b"MSG" not in last_words
+    again = owner.sub("work").next(WAIT_S)
+    assert natsraw.ack_info(again)["stream_seq"] == 2
+    owner.double_ack(again)
+    assert info(owner, "S", "c")["num_ack_pending"] == 0
