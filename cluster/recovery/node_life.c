@@ -130,7 +130,10 @@ static int await_peer(struct node_life *l)
 /* The checkpoint has arrived; its record puts it in the place of the state. */
 static int quarantine_state(struct node_life *l)
 {
+    /* A state that differs is intact, and may have messages that restored volumes have lost. */
+    l->quarantine.salvages = l->quarantine.damage == DAMAGE_DIFFERS;
     int rc = quarantine_set_aside(&l->quarantine, "data");
+    l->quarantine.salvages = false;
     if (rc != 0) return rc;
     quarantine_unmark(&l->quarantine);
     LOG_CODE(WRN, LOG_STORE_CORRUPT,

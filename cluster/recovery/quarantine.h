@@ -114,7 +114,7 @@ void quarantine_new_name(struct quarantine *q, const char *prefix, char out[QUAR
 NODISCARD int quarantine_set_aside(struct quarantine *q, const char *name);
 /* Lists the quarantine folders, oldest first. Thread: any. */
 NODISCARD int quarantine_list(const struct quarantine *q, struct names *out);
-/* Returns true if `gannet salvage` has made this quarantine folder. Thread: any. */
+/* Returns true if this quarantine folder was made with `salvages`. Thread: any. */
 bool quarantine_is_salvaged(const struct quarantine *q, const char *name);
 /* Returns the number of quarantine folders. Thread: any. */
 size_t quarantine_count(const struct quarantine *q);

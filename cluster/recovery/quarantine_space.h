@@ -9,8 +9,8 @@
 
 /* Returns the size of one entry of the folder, such as "data". */
 uint64_t quarantine_space_of(const struct quarantine *q, const char *name);
-/* Returns the size of the quarantined stores that the calls below may delete: all that no salvage
- * has made. */
+/* Returns the size of the quarantined stores that the calls below may delete: all that are not
+ * marked `salvaged`. */
 uint64_t quarantine_space_spare(const struct quarantine *q);
 /* Deletes one entry of the folder, if it is there. */
 void quarantine_space_delete(const struct quarantine *q, const char *name);

@@ -26,15 +26,36 @@ static void write_run(struct env_job *job)
         n->history.writing.index = 0; /* The next check tries again. */
 }
 
+static void write_witness(struct node *n);
+
+static log_term newest_term(const struct history_witness *w)
+{
+    return w->count == 0 ? 0 : w->terms[w->count - 1].term;
+}
+
+/* The first command of a term is the best proof, so it is written at once. */
+static void write_if_due(struct node *n)
+{
+    const struct node_history *h = &n->history;
+    bool due = env_mono(n->o.env).ns >= h->write_due.ns ||
+               newest_term(&h->writing) != newest_term(&h->witness);
+    if (due && n->o.clustered && !n->stopping) write_witness(n);
+}
+
 static void write_done(struct env_job *job)
 {
-    CONTAINER_OF(job, struct node_history, job)->busy = false;
+    struct node *n = CONTAINER_OF(job, struct node, history.job);
+    n->history.busy = false;
+    if (n->history.writing.index != 0) write_if_due(n);
 }
 
 static void write_witness(struct node *n)
 {
     struct node_history *h = &n->history;
-    if (h->busy || h->writing.index == h->witness.index) return;
+    if (h->busy) return;
+    if (h->writing.index == h->witness.index &&
+        newest_term(&h->writing) == newest_term(&h->witness))
+        return;
     if (h->worker == NULL) h->worker = n->o.env->ops->worker_new(n->o.env, "witness");
     h->busy = true;
     h->write_due.ns = env_mono(n->o.env).ns + WITNESS_NS;
@@ -83,7 +104,7 @@ static void note_term(struct node_history *h, log_index index, log_term term, st
 {
     struct history_witness *w = &h->witness;
     h->command_term = term;
-    if (w->count != 0 && w->terms[w->count - 1].term >= term) return; /* The log is replayed. */
+    if (newest_term(w) >= term) return; /* The log is replayed. */
     if (w->count == HISTORY_TERMS) memmove(w->terms, w->terms + 1, --w->count * sizeof *w->terms);
     w->terms[w->count++] =
         (struct history_term){index, term, XXH3_64bits(payload.at, payload.bytes)};
@@ -99,8 +120,7 @@ void node_history_applied(struct node *n, log_index index, log_term term, struct
     if (payload.bytes == 0 || n->group == NULL) return;
     note_use(n);
     if (term > h->command_term) note_term(h, index, term, payload);
-    if (n->o.clustered && !n->stopping && env_mono(n->o.env).ns >= h->write_due.ns)
-        write_witness(n);
+    write_if_due(n);
 }
 
 /* ---- this node's facts ---- */

@@ -213,6 +213,7 @@ def test_a_node_that_differs_repairs_itself_on_a_quiet_cluster(env):
     nodes[0].api("STREAM.MSG.DELETE.S", {"seq": 700, "no_erase": True})
     odd.wait_log("(STATE-DIFFERS)", 30)
     eventually(lambda: odd.messages(3) == damage.MESSAGES - 1, 60, "the repair")
+    assert [Path(folder, "salvaged").exists() for folder in damage.quarantined(odd)] == [True]
 
 
 def test_a_cluster_of_a_release_is_upgraded_and_then_salvaged(env, release):
