@@ -5,7 +5,7 @@
  * Life of a connection: made by accept or dial, reading as soon as its owner is known; `closing`
  * from the first of close(), the peer's end, and an error (which may wait for the input before it);
  * closed() from libuv's close callback; then freed.
- * A dial: resolve on libuv's pool, then one address after the other; each gets its
+ * A dial: resolve (lookup_uv.h), then one address after the other; each gets its
  * share of what is left of the time, so that a first address that swallows packets doesn't cost the
  * others theirs. */
 #include "cluster/net/sock.h"
@@ -47,6 +47,7 @@ struct net_uv {
     uv_loop_t *loop;
     size_t refs;       /* itself, and each handle that is not closed yet */
     struct list dials; /* under way */
+    struct lookups_uv lookups;
     bool freed;
     int spare_fd; /* given up to accept and close a connection when descriptors are out */
     struct early_port {
@@ -82,12 +83,13 @@ struct sock_listener {
 struct dial {
     struct net_uv *net;
     struct list_node node; /* in dials */
-    uv_getaddrinfo_t resolve;
+    struct net_lookup *lookup; /* NULL unless the name is being resolved. */
     uv_timer_t timer;
-    struct addrinfo *found, *next; /* the list; the next to try */
+    char service[16];
+    struct net_addresses found;
+    size_t next; /* The address to try next. */
     struct sock_uv *sock;          /* the attempt; NULL: none */
     uint64_t end_ns;
-    int handles; /* not closed yet, and the resolver */
     int rc;
     bool refused, over;
     void (*connected)(void *ctx, int rc, bool refused, struct sock *s);
@@ -477,9 +479,7 @@ static void net_uv_unlisten(struct sock_listener *l)
 
 static void dial_release(struct dial *d)
 {
-    if (--d->handles > 0) return;
     struct net_uv *net = d->net;
-    if (d->found != NULL) uv_freeaddrinfo(d->found);
     list_remove(&d->node);
     free(d);
     net_unref(net);
@@ -503,6 +503,8 @@ static void dial_over(struct dial *d, int rc)
     if (d->over) return;
     d->over = true;
     d->rc = rc;
+    if (d->lookup != NULL) lookup_uv_cancel(d->lookup);
+    d->lookup = NULL;
     uv_close((uv_handle_t *)&d->timer, dial_timer_closed);
 }
 
@@ -550,11 +552,9 @@ static void attempt_timeout(uv_timer_t *timer)
 /* The share of the time that the next address gets, in ms; 0: time is up. */
 static uint64_t attempt_ms(const struct dial *d)
 {
-    uint64_t now_ns = uv_hrtime(), addresses = 0;
+    uint64_t now_ns = uv_hrtime();
     if (now_ns >= d->end_ns) return 0;
-    for (struct addrinfo *at = d->next; at != NULL; at = at->ai_next)
-        addresses++;
-    return (d->end_ns - now_ns) / addresses / NS_PER_MS + 1;
+    return (d->end_ns - now_ns) / (d->found.count - d->next) / NS_PER_MS + 1;
 }
 
 static bool attempt(struct dial *d, struct addrinfo *at, uint64_t ms)
@@ -577,15 +577,26 @@ static bool attempt(struct dial *d, struct addrinfo *at, uint64_t ms)
     return true;
 }
 
+/* Returns NULL unless the host is an address, which needs no resolver. */
+static struct addrinfo *parse_address(const char *host, const char *service)
+{
+    static const struct addrinfo hints = {.ai_family = AF_UNSPEC,
+                                          .ai_socktype = SOCK_STREAM,
+                                          .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
+    struct addrinfo *address = NULL;
+    return getaddrinfo(host, service, &hints, &address) == 0 ? address : NULL;
+}
+
 static void dial_next(struct dial *d)
 {
     uv_timer_stop(&d->timer);
-    while (d->next != NULL && !d->over) {
+    while (d->next < d->found.count && !d->over) {
         uint64_t ms = attempt_ms(d);
-        struct addrinfo *at = d->next;
         if (ms == 0) break;
-        d->next = at->ai_next;
-        if (attempt(d, at, ms)) return;
+        struct addrinfo *at = parse_address(d->found.texts[d->next++], d->service);
+        bool started = at != NULL && attempt(d, at, ms);
+        if (at != NULL) freeaddrinfo(at);
+        if (started) return;
     }
     dial_over(d, E_NET);
 }
@@ -593,35 +604,30 @@ static void dial_next(struct dial *d)
 static void address_known(uv_timer_t *timer)
 {
     struct dial *d = timer->data;
-    d->next = d->found;
     d->end_ns = uv_hrtime() + CONNECT_NS;
     dial_next(d);
 }
 
-static void dial_resolved(uv_getaddrinfo_t *resolve, int status, struct addrinfo *found)
+static void dial_resolved(void *dial, const struct net_addresses *found)
 {
-    struct dial *d = CONTAINER_OF(resolve, struct dial, resolve);
-    d->found = status == 0 ? found : NULL;
-    if (!d->over) address_known(&d->timer);
-    dial_release(d);
+    struct dial *d = dial;
+    d->lookup = NULL;
+    d->found = *found;
+    address_known(&d->timer);
 }
 
-/* A resolver that doesn't come back must not hold the caller longer than it asked for; the dial's
- * memory waits for it all the same. */
+/* A resolver that doesn't come back must not hold the caller longer than it asked for. */
 static void resolve_timeout(uv_timer_t *timer)
 {
-    struct dial *d = timer->data;
-    uv_cancel((uv_req_t *)&d->resolve);
-    dial_over(d, E_NET);
+    dial_over(timer->data, E_NET);
 }
 
-/* An address needs no resolver: all of its threads may be waiting for one that doesn't answer. */
-static bool dial_address(struct dial *d, const char *host, const char *service)
+static bool dial_address(struct dial *d, const char *host)
 {
-    static const struct addrinfo hints = {.ai_family = AF_UNSPEC,
-                                          .ai_socktype = SOCK_STREAM,
-                                          .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
-    if (getaddrinfo(host, service, &hints, &d->found) != 0) return false;
+    struct addrinfo *address = parse_address(host, d->service);
+    if (address == NULL) return false;
+    freeaddrinfo(address);
+    snprintf(d->found.texts[d->found.count++], NET_ADDRESS_BYTES, "%s", host);
     uv_timer_start(&d->timer, address_known, 0, 0);
     return true;
 }
@@ -633,28 +639,24 @@ static void net_uv_dial(struct net *net,
                         void (*connected)(void *ctx, int rc, bool refused, struct sock *s),
                         void *ctx)
 {
-    static const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct net_uv *n = (struct net_uv *)(void *)net;
     struct dial *d = check_alloc(sizeof *d);
-    char service[16];
-    *d = (struct dial){.net = n, .connected = connected, .ctx = ctx, .handles = 1};
+    *d = (struct dial){.net = n, .connected = connected, .ctx = ctx};
     n->refs++;
     list_push_back(&n->dials, &d->node);
     uv_timer_init(n->loop, &d->timer);
     d->timer.data = d;
-    snprintf(service, sizeof service, "%d", port);
-    if (dial_address(d, host, service)) return;
+    snprintf(d->service, sizeof d->service, "%d", port);
+    if (dial_address(d, host)) return;
     uv_timer_start(&d->timer, resolve_timeout, timeout_ns / NS_PER_MS + 1, 0);
-    if (uv_getaddrinfo(n->loop, &d->resolve, dial_resolved, host, service, &hints) != 0)
-        dial_over(d, E_NET);
-    else
-        d->handles++;
+    d->lookup = lookup_uv_start(&n->lookups, host, dial_resolved, d);
+    if (d->lookup == NULL) dial_over(d, E_NET);
 }
 
 static struct net_lookup *
 net_uv_lookup(struct net *net, const char *host, net_lookup_cb found, void *ctx)
 {
-    return lookup_uv_start(((struct net_uv *)(void *)net)->loop, host, found, ctx);
+    return lookup_uv_start(&((struct net_uv *)(void *)net)->lookups, host, found, ctx);
 }
 
 /* ---- the factory ---- */
@@ -675,6 +677,7 @@ struct net *net_uv_new(struct env *env)
     n->loop = env_uv_loop(env);
     n->refs = 1;
     list_init(&n->dials);
+    lookup_uv_init(&n->lookups, n->loop);
     n->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     signal(SIGPIPE, SIG_IGN);
     return &n->net;
@@ -690,8 +693,8 @@ void net_uv_free(struct net *net)
         close(n->early[--n->early_count].fd);
     LIST_FOREACH (struct dial, d, &n->dials, node) {
         attempt_drop(d);
-        uv_cancel((uv_req_t *)&d->resolve);
         dial_over(d, E_CANCELED);
     }
+    lookup_uv_close(&n->lookups);
     net_unref(n);
 }
