@@ -31,6 +31,7 @@
 
 #include "store/base/err.h"
 #include "store/base/file.h"
+#include "store/base/inodes.h"
 #include "store/base/logger.h"
 #include "store/base/priority.h"
 #include "store/base/scheduler.h"
@@ -592,7 +593,7 @@ uv_disk_space(struct env *e, const char *path, uint64_t *total_bytes, uint64_t *
     if (statvfs(path, &info) != 0) return err_from_errno(errno);
     if (info.f_blocks == 0) return E_INVAL; /* A FUSE file system need not know its size. */
     *total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
-    *free_bytes = (uint64_t)info.f_bavail * info.f_frsize;
+    *free_bytes = inodes_are_out(path, &info) ? 0 : (uint64_t)info.f_bavail * info.f_frsize;
     return 0;
 }
 
