@@ -30,6 +30,8 @@
 #include "cmd/signals.h"
 #include "store/base/err.h"
 #include "store/base/logger.h"
+#include "store/base/output/line_queue.h"
+#include "store/base/output/line_queue_codes.h"
 #include "store/kv/rocks_room.h"
 
 struct program {
@@ -114,12 +116,20 @@ static void on_ready(void *ctx)
     if (p->node != NULL) write_run_files(p);
 }
 
+static void on_lines_dropped(uint64_t lines)
+{
+    LOG_CODE(ERR, LOG_LINES_DROPPED,
+             "Dropped %llu log lines while the reader of the log stalled; check that program",
+             (unsigned long long)lines);
+}
+
 /* Replaces the process with itself: a supervisor sees nothing, and no old state survives. */
 static void start_again(struct program *p)
 {
     sigset_t none;
     systemd_stop(&p->systemd, true);
     LOG(INF, "Starting again");
+    (void)line_queue_flush();
     sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     signals_hold();
@@ -425,6 +435,7 @@ static int run(struct program *p)
 {
     struct logger_options lo;
     signals_hold();
+    line_queue_enable(on_lines_dropped);
     conf_apply_logger(p->conf, false, &lo);
     if (p->ocis != NULL) ocis_logger(p->ocis, &lo);
     if (logger_open(&lo) != 0) {

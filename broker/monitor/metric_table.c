@@ -13,6 +13,7 @@
 #include "broker/js/api/js_info.h"
 #include "broker/js/common/peer_consumers.h"
 #include "broker/monitor/monitor.h"
+#include "store/base/output/line_queue.h"
 #include "store/state/command/level.h"
 
 #define GNATSD "gnatsd_"
@@ -170,6 +171,7 @@ static void traffic_rows(const struct metric_input *in, struct metric_list *out)
     COUNTER(out, "gannet_sent_bytes_total", s->out_bytes, "Bytes sent to clients.");
     COUNTER(out, "gannet_connections_total", s->total_conns, "Client connections accepted.");
     COUNTER(out, "gannet_slow_consumers_total", s->slow_consumers, "Clients disconnected for reading too slowly.");
+    COUNTER(out, "gannet_log_lines_dropped_total", line_queue_dropped(), "Log lines dropped because the reader of the log stalled.");
 }
 
 static void health_rows(const struct metric_input *in, struct metric_list *out)

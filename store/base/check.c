@@ -10,6 +10,7 @@
 
 #include "store/base/crash_note.h"
 #include "store/base/logger.h"
+#include "store/base/output/line_queue.h"
 
 #define FRAMES_MAX 48
 
@@ -28,7 +29,7 @@ void check_on_fatal(void (*hear)(void *ctx, enum exit_reason reason, const char 
 static _Noreturn void die(enum exit_reason reason)
 {
     if (reason == EXIT_BUG || reason == EXIT_MEMORY) crash_note_write();
-    if (reason == EXIT_BUG) {
+    if (line_queue_flush() && reason == EXIT_BUG) {
         void *frames[FRAMES_MAX];
         backtrace_symbols_fd(frames, backtrace(frames, FRAMES_MAX), STDERR_FILENO);
     }

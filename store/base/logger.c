@@ -15,6 +15,7 @@
 
 #include "store/base/err.h"
 #include "store/base/json_out.h"
+#include "store/base/output/line_queue.h"
 
 #define CODE_BYTES 80
 #define LINE_BYTES 8192
@@ -56,6 +57,7 @@ static bool use_file(const char *path)
     if (fd < 0) return false;
     if (logger.fd != STDERR_FILENO) close(logger.fd);
     logger.fd = fd;
+    line_queue_use(fd);
     logger.bytes = path[0] != 0 && fstat(fd, &info) == 0 ? (uint64_t)info.st_size : 0;
     return true;
 }
@@ -163,6 +165,7 @@ static size_t plain_prefix(char *line, size_t bytes_max, enum logger_level level
 
 static void write_line(const char *line, size_t bytes)
 {
+    if (line_queue_take(line, bytes)) return;
     if (logger.fd != STDERR_FILENO && logger.options.bytes_max != 0 &&
         logger.bytes + bytes > logger.options.bytes_max && logger.bytes != 0)
         rotate();

@@ -26,6 +26,7 @@ static const struct incident_row {
     {"CONSUMER-STUCK", CONDITION_RECENT_ERROR, "had to restart a consumer's delivery"},
     {"DISK-FAILED", CONDITION_RECENT_ERROR, "could not read or write its disk"},
     {"FILE-FAILED", CONDITION_RECENT_ERROR, "could not write or delete a file"},
+    {"LOG-LINES-DROPPED", CONDITION_RECENT_ERROR, "dropped log lines because their reader stalled"},
     {"STATE-DIFFERS", CONDITION_RECENT_ERROR, "found that the nodes' states differ"},
     {"STORE-CORRUPT", CONDITION_RECENT_ERROR, "found corrupt data in its store"},
     {"FRONT-EXPIRED", CONDITION_RECENT_ERROR, "lost its session and any requests in flight"},
