@@ -9,6 +9,7 @@
 #include "store/state/stream/backup.h"
 
 #define WINDOW_SEQS ((stream_seq)1 << 20)
+#define FEW_SEQS 4 /* Single requests get these sooner than a reader. */
 
 struct window {
     struct import_messages source, target;
@@ -110,7 +111,10 @@ int import_bodies_compare(struct import_side from,
     bool expires = from.stream->message_ttls || (from.stream->max_age && to.stream != NULL);
     struct progress progress = progress_start("Comparing");
     struct window w = {
-        .source = {.from = from.server, .take = take_source, .progress = progress},
+        .source = {.from = from.server,
+                   .take = take_source,
+                   .progress = progress,
+                   .no_reader = to.stream == NULL && range.last - range.after <= FEW_SEQS},
         /* A reader could release the messages that the target keeps for a later consumer. */
         .target = {.from = to.server,
                    .take = take_target,

@@ -123,7 +123,8 @@ static void take(struct import_messages *messages, const struct store_msg *m)
 
 int import_limits_preview(struct import_server *from,
                           const struct import_info *stream,
-                          const struct import_limits *l)
+                          const struct import_limits *l,
+                          uint64_t *deleted)
 {
     struct import_list consumers = {0};
     struct timespec now;
@@ -150,6 +151,7 @@ int import_limits_preview(struct import_server *from,
             printf("; a consumer may still wait for %" PRIu64 " of those", p.unacked);
         printf("\n");
     }
+    *deleted = p.deleted;
     map_free(&p.subjects);
     arena_free(&p.arena);
     return rc;

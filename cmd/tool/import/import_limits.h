@@ -16,7 +16,9 @@ NODISCARD int import_limits_ask(struct import_server *to,
                                 struct import_limits *out);
 /* Returns the limits as in "max_age 720h0m0s", or an empty text if there are none. */
 const char *import_limits_text(struct arena *a, const struct import_limits *l);
-/* Reads the stream at the source, and prints how many of its messages the limits would delete. */
+/* Reads the stream at the source, and prints how many of its messages the limits delete at the time
+ * stream->ts. Sets *deleted to that number. */
 NODISCARD int import_limits_preview(struct import_server *from,
                                     const struct import_info *stream,
-                                    const struct import_limits *l);
+                                    const struct import_limits *l,
+                                    uint64_t *deleted);

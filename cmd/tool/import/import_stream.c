@@ -105,14 +105,34 @@ static bool loses_early(const struct copy *c, const struct import_info *stream)
     return stream->interest && c->limits.max_msgs_per_subject != 0;
 }
 
+/* A source that loses its newest messages in a crash uses their sequences again. So a comparison
+ * includes the newest message that was compared before and that the source still has. */
+static int overlap(struct copy *c, const struct import_info *stream, stream_seq *after)
+{
+    stream_seq compared = *after;
+    stream_seq first = stream->state->first_seq > 1 ? stream->state->first_seq : 1;
+    for (stream_seq from = compared + 1, step = 1; from > first; step *= 4) {
+        struct store_msg m;
+        from = from - first > step ? from - step : first;
+        int rc = import_info_message(&c->import->from, &c->arena, c->name, from, TEXT(">"), &m);
+        if (rc != 0 && rc != E_NOTFOUND) return rc;
+        if (rc == 0 && m.seq <= compared) {
+            *after = m.seq - 1;
+            break;
+        }
+    }
+    return 0;
+}
+
 static int compare_copied(struct copy *c, const struct import_info *stream)
 {
     struct import *im = c->import;
     struct import_range range = {c->known->compared, c->messages.last, loses_early(c, stream)};
     stream_seq seq = 0;
-    if (!c->inspectable || (!im->follows && !c->known->trimmed) || range.last <= range.after)
-        return 0;
-    int rc = restore_client_sync(&c->restore);
+    if (!c->inspectable || (!im->follows && !c->known->trimmed)) return 0;
+    int rc = overlap(c, stream, &range.after);
+    if (rc != 0 || range.last <= range.after) return rc;
+    rc = restore_client_sync(&c->restore);
     if (rc == 0)
         rc = import_bodies_compare((struct import_side){&im->from, stream},
                                    (struct import_side){&im->to, NULL}, range, &seq);
@@ -142,6 +162,21 @@ static int ask_target(struct copy *c, stream_seq first, struct js_answer_state *
     }
 }
 
+/* A million gaps take seconds to read, and the target ends a restore that is silent for 5 s. So
+ * the list from before the restore began is kept if the source has not changed. */
+static int ask_source_again(struct copy *c, bool deleted)
+{
+    const struct js_answer_state was = *c->stream.state;
+    int rc = ask_source(c, false);
+    struct js_answer_state *now = c->stream.state;
+    if (rc != 0 || !deleted || now->num_deleted == 0) return rc;
+    if (now->first_seq != was.first_seq || now->last_seq != was.last_seq ||
+        now->num_deleted != was.deleted.count)
+        return ask_source(c, true);
+    now->deleted = was.deleted;
+    return 0;
+}
+
 /* Copies up to the source's last message, and compares the counts. Returns E_AGAIN if the source
  * has changed or the counts differ. With `prune`, the target first drops the deleted messages. */
 static int copy_round(struct copy *c, bool prune)
@@ -151,7 +186,7 @@ static int copy_round(struct copy *c, bool prune)
     stream_seq last = c->stream.state->last_seq;
     int64_t created = c->stream.created;
     int rc = import_messages_copy(&c->messages, &c->stream);
-    if (rc == 0) rc = ask_source(c, prune);
+    if (rc == 0) rc = ask_source_again(c, prune);
     if (rc != 0) return rc;
     const struct js_answer_state *state = c->stream.state;
     if (c->stream.created != created)
@@ -232,12 +267,13 @@ static int copy_positions(struct copy *c)
 
 static int copy_preview(struct copy *c)
 {
+    uint64_t deleted = 0;
     int rc = import_limits_ask(&c->import->to, c->listed, &c->limits);
     if (rc == E_VERSION)
         return import_server_fail(&c->import->to,
                                   "the target does not tell its policies for this stream");
     if (rc != 0 || import_limits_text(&c->arena, &c->limits)[0] == '\0') return rc;
-    return import_limits_preview(&c->import->from, c->listed, &c->limits);
+    return import_limits_preview(&c->import->from, c->listed, &c->limits, &deleted);
 }
 
 static int copy_follow(struct copy *c)
@@ -271,11 +307,33 @@ static int copy_compare(struct copy *c)
     return import_compare(&c->import->from, &c->import->to, c->name, c->known, &c->import->totals);
 }
 
+/* An earlier run has finished the stream, so only a count shows that the policies, and nothing
+ * else, have deleted what the target lacks. */
+static int check_trimmed(struct copy *c)
+{
+    struct import *im = c->import;
+    struct import_info there = {0};
+    uint64_t deleted = 0;
+    int rc = import_info_stream(&im->to, &c->arena, c->name, false, &there);
+    if (rc == 0) rc = ask_source(c, false);
+    if (rc != 0 || there.state->messages >= c->stream.state->messages) return rc;
+    c->stream.ts = there.ts; /* The target's clock decides what has expired. */
+    rc = import_limits_preview(&im->from, &c->stream, &c->limits, &deleted);
+    if (rc != 0 || there.state->messages + deleted >= c->stream.state->messages) return rc;
+    return import_server_fail(
+        &im->to,
+        "the target has %" PRIu64 " of %" PRIu64 " messages, and its policies "
+        "explain the lack of only %" PRIu64 "; delete the stream at the target "
+        "and import it again",
+        there.state->messages, c->stream.state->messages, deleted);
+}
+
 static int accept_existing(struct copy *c)
 {
     struct import_totals ignored = {0};
     c->known->compared = 0;
     int rc = import_compare(&c->import->from, &c->import->to, c->name, c->known, &ignored);
+    if (rc == 0 && c->known->trimmed) rc = check_trimmed(c);
     if (rc == 0)
         printf("%s: already imported up to %" PRIu64 "\n", c->name, c->stream.state->last_seq);
     return rc;

@@ -1,6 +1,8 @@
 """`gannet import`: logins, TLS, resuming and following. The source is a nats-server if NATS_SERVER names one."""
 
+import json
 import os
+import shutil
 import signal
 import subprocess
 
@@ -218,9 +220,34 @@ def test_the_policies_of_the_target_are_announced_and_are_no_failure(env, follow
     assert messages(target, "LOG") == messages(client, "LOG")[6:]
     servers.eventually(lambda: messages(target, "KEYS") == messages(client, "KEYS")[7:])
     tool(env, *ends(old, new), "--resume")
+    target.api("STREAM.MSG.DELETE.LOG", {"seq": 9})
+    assert "has 3 of 10 messages" in tool(env, *ends(old, new), "--resume", status=1)
 
 
-def test_the_cut_over_reads_no_message_that_was_compared_before(env, follow):
+@pytest.mark.parametrize("written", [3, 5])
+def test_a_source_that_loses_compared_messages_and_uses_their_sequences_again_fails(env, follow, written):
+    old, new = source(env), env.server(name="new")
+    client, synced = old.client(), f"{old.store}.synced"
+    backups.login(new)
+    client.api("STREAM.CREATE.LOG", {"name": "LOG"})
+    client.js_pub("LOG", "synced")
+    old.stop()
+    shutil.copytree(old.store, synced)
+    backups.fill(backups.login(old.start()), "LOG", 3, 10)
+    running = follow(old, new)
+    running.send_signal(signal.SIGSTOP)
+    old.stop()
+    shutil.rmtree(old.store)
+    os.rename(synced, old.store)
+    client = backups.login(old.start())
+    backups.fill(client, "LOG", written, 20)
+    client.api("STREAM.MSG.DELETE.LOG", {"seq": 4})
+    running.send_signal(signal.SIGCONT)
+    running.send_signal(signal.SIGUSR1)
+    assert ("message 2 differs" in running.stdout.read(), running.wait(30)) == (True, 1)
+
+
+def test_the_cut_over_reads_only_the_last_message_that_was_compared_before(env, follow):
     old, new = source(env), env.server(name="new")
     client = old.client()
     backups.login(new)
@@ -233,4 +260,5 @@ def test_the_cut_over_reads_no_message_that_was_compared_before(env, follow):
     running.send_signal(signal.SIGUSR1)
     assert running.wait(30) == 0
     readers.none()
+    assert [json.loads(get.data)["seq"] for get in gets.take(2)] == [5000, 5000]
     gets.none()
