@@ -147,6 +147,17 @@ static bool read_clock(const char **at, struct reading *r)
     return !isdigit((unsigned char)**at) && tm->tm_hour < 24 && tm->tm_min < 60 && tm->tm_sec < 60;
 }
 
+/* The command `date` prints the year after the zone. */
+static void read_late_year(const char *at, struct reading *r)
+{
+    int year = 0;
+    (void)word(&at, " ");
+    skip_spaces(&at);
+    if (!r->no_year || !number(&at, 4, 4, &year)) return;
+    r->tm.tm_year = year - 1900;
+    r->no_year = false;
+}
+
 /* Finds the seconds since 1970 that the clock shows. Returns false for a day that does not exist.
  */
 static bool shown_seconds(const struct reading *r, int64_t now_s, int64_t *out)
@@ -226,14 +237,23 @@ static bool read_abbreviation(struct text name, int64_t shown_s, int64_t *ahead_
     return false;
 }
 
+static bool is_half_of_day(struct text name)
+{
+    return text_equal_any_case(name, TEXT("AM")) || text_equal_any_case(name, TEXT("PM"));
+}
+
 static const char *read_zone(const char *at, bool pasted, int64_t shown_s, int64_t *utc_s)
 {
     struct text name = word(&at, " ");
+    struct text next = word(&at, " ");
     struct zone *z = NULL;
     int64_t ahead_s = 0;
+    if (is_half_of_day(name) || is_half_of_day(next)) return "has AM or PM. Give an hour up to 23";
+    /* In a line of the journal, the host's name and the program follow. */
+    bool host = text_ends(next, TEXT(":")) && !text_equal(name, TEXT("UTC"));
+    if (pasted && host) return in_zone(NULL, shown_s, utc_s);
     if (read_offset(name.at, &ahead_s) || read_abbreviation(name, shown_s, &ahead_s)) {
         *utc_s = shown_s - ahead_s;
-        struct text next = word(&at, " ");
         return next.bytes != 0 && strchr("+-", next.at[0]) != NULL ? UNCLEAR : NULL;
     }
     if (memchr(name.at, '/', name.bytes) != NULL && zone_open(name, &z) == 0) {
@@ -241,11 +261,8 @@ static const char *read_zone(const char *at, bool pasted, int64_t shown_s, int64
         zone_free(z);
         return why;
     }
-    /* In a line of a log, the level or the host's name follows. */
-    bool rest = name.bytes == 0 || name.at[0] == '[' ||
-                (at[0] != '\0' && strchr(at, ':') != NULL) ||
-                (name.bytes > 2 && islower((unsigned char)name.at[0]));
-    if (pasted && rest) return in_zone(NULL, shown_s, utc_s);
+    /* In a line of Gannet's log, the level follows. */
+    if (pasted && (name.bytes == 0 || name.at[0] == '[')) return in_zone(NULL, shown_s, utc_s);
     if (name.bytes == 0) return "is ambiguous: it has no zone. Add UTC, +0100 or Europe/Berlin";
     return "has an unknown or ambiguous zone. Give UTC, an offset such as +0100, or a name such as "
            "Europe/Berlin";
@@ -262,6 +279,7 @@ const char *typed_time_read(const char *text, int64_t now_ns, int64_t *ns)
         return NULL;
     }
     if (!read_date(&text, &r) || !read_clock(&text, &r)) return UNCLEAR;
+    read_late_year(text, &r);
     if (!shown_seconds(&r, now_ns / SECOND_NS, &shown_s)) return "has an impossible date";
     const char *why = read_zone(text, r.pasted, shown_s, &utc_s);
     *ns = utc_s * SECOND_NS + r.fraction_ns;
