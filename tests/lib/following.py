@@ -16,6 +16,7 @@ class Follower:
     def __init__(self, env: Env) -> None:
         self.env, self.process, self.key = env, None, ()
         self.folder = Path(env.folder) / "backup"
+        self.listed = ""  # The latest listing.
         self.log = Path(env.folder) / "follow.log"
 
     def __enter__(self) -> "Follower":
@@ -37,11 +38,16 @@ class Follower:
 
     def listing(self) -> str:
         command = [self.env.binary, "backup", "list", "--dir", self.folder, *self.key]
-        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+        self.listed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+        return self.listed
+
+    def ready(self) -> None:
+        """Waits until later changes can be restored."""
+        eventually(lambda: "is complete" in self.log.read_text(), 60, "the first backup")
 
     def moment(self) -> str:
         """Returns the present time, once the archive has reached it."""
-        eventually(lambda: "Any time" in self.listing(), 60, "the first backup", every=0.2)
+        eventually(lambda: "Any time" in self.listed or "Any time" in self.listing(), 60, "the first backup", every=0.2)
         now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         eventually(lambda: max(re.findall(r" to (\S+)", self.listing()), default="") > now, 60, every=0.2)
         return now
@@ -53,7 +59,7 @@ class Follower:
     def operations(self) -> list[tuple[str, str]]:
         """Returns the listed deletes and purges up to now, as pairs of a number and a line."""
         self.moment()
-        return [(found[1], found[0]) for found in re.finditer(r"^.*  #(\d+)$", self.listing(), re.MULTILINE)]
+        return [(found[1], found[0]) for found in re.finditer(r"^.*  #(\d+)$", self.listed, re.MULTILINE)]
 
     def last(self) -> str:
         """Returns the number of the latest delete or purge."""

@@ -4,6 +4,7 @@
 #include "cmd/tool/backup/undo_lost.h"
 #include "store/base/err.h"
 #include "store/base/map.h"
+#include "store/base/subject_match.h"
 #include "store/state/command/command.h"
 #include "store/state/stream/backup.h"
 
@@ -173,7 +174,9 @@ static void take_record(struct listing *l, size_t file, const struct archived *r
     for (char *at = text; *at != '\0'; at++) {
         if ((uint8_t)*at < ' ' || *at == '\x7f') *at = '?'; /* A client has chosen the names. */
     }
-    l->take(l->ctx, &(struct follow_event){file, record->index, record->time_ns, stream, text});
+    bool chunks = filter.bytes != 0 && subject_match(TEXT("$O.*.C.*"), filter);
+    l->take(l->ctx,
+            &(struct follow_event){file, record->index, record->time_ns, stream, text, chunks});
 }
 
 static int read_file(struct listing *l, size_t i)

@@ -24,6 +24,7 @@ struct follow_event {
     int64_t time_ns;
     const char *stream; /* As in "stream S of account A"; NULL if it is not known. */
     const char *text;   /* As in "purge   stream S of account A". */
+    bool chunks;        /* It removes only data of objects, and leaves a description or a marker. */
 };
 typedef void follow_event_taker(void *ctx, const struct follow_event *event);
 /* Passes each of them to `take`, oldest first. The archive must be unlocked. */

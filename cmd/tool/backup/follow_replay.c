@@ -18,9 +18,10 @@ struct replay {
     log_index index; /* The restore point. */
     bool ambiguous;
     log_index operation;
-    const char *bucket;                  /* The operation's stream, if that is a bucket. */
-    log_index later;                     /* The last later operation on that bucket. */
+    struct map buckets;   /* The operation's, by a hash of follow_event.stream. */
+    log_index last_later; /* The last later operation that may remove keys from those. */
     const struct state_watcher *watcher; /* For the operation's entry. */
+    const struct state_watcher *later;   /* For the entries after it. */
     struct text cluster_id;              /* If it is not empty, the backup must have this one. */
     struct progress progress;
 };
@@ -43,6 +44,7 @@ static int apply_record(struct replay *p, struct record_file *file, struct archi
         slice_part(file->bytes, (size_t)((const uint8_t *)record->payload.at - file->bytes.at),
                    record->payload.bytes);
     if (p->watcher != NULL && record->index == p->operation) v->watcher = *p->watcher;
+    if (p->later != NULL && record->index > p->operation) v->watcher = *p->later;
     backup_view_apply(v, (struct store_at){record->index, record->term}, payload);
     v->watcher = (struct state_watcher){0};
     slice_release(&payload);
@@ -115,7 +117,7 @@ static int rebuild(struct replay *p)
 {
     const struct archive_survey *s = &p->survey;
     bool *tried = arena_alloc(&p->r->folder->arena, s->backup_count + 1);
-    log_index most = p->watcher != NULL ? p->index - 1 : p->index;
+    log_index most = p->watcher != NULL ? p->operation - 1 : p->index;
     int rc = 0;
     do {
         const struct backup_list *best = NULL;
@@ -152,6 +154,21 @@ static void offer(struct replay *p, const struct archive_run *run, log_index ind
     p->index = index;
 }
 
+/* The archive lacks the name of a short-lived stream, so that may be any bucket. */
+static void note_bucket(struct replay *p, const struct follow_event *event)
+{
+    struct text stream = text_of(event->stream != NULL ? event->stream : "");
+    uint64_t key = map_hash(0, stream);
+    bool known = map_get_u64(&p->buckets, key) != NULL;
+    if (stream.bytes != 0 && !text_starts(stream, TEXT("stream KV_")) &&
+        !text_starts(stream, TEXT("stream OBJ_")))
+        return;
+    if (event->index == p->operation && !known) map_put_u64(&p->buckets, key, p);
+    known |= stream.bytes == 0 ? p->buckets.count != 0
+                               : map_get_u64(&p->buckets, map_hash(0, TEXT(""))) != NULL;
+    if (known && !event->chunks && event->index > p->operation) p->last_later = event->index;
+}
+
 static void offer_event(void *ctx, const struct follow_event *event)
 {
     struct replay *p = ctx;
@@ -159,10 +176,7 @@ static void offer_event(void *ctx, const struct follow_event *event)
     bool meant =
         p->operation != 0 ? event->index == p->operation : event->time_ns == p->survey.wanted_ns;
     if (meant && event->index <= run->last) offer(p, run, event->index - 1);
-    if (meant && text_starts(text_of(event->stream), TEXT("stream KV_"))) p->bucket = event->stream;
-    if (run == p->run && event->index > p->operation && p->bucket != NULL &&
-        text_same_string(event->stream, p->bucket))
-        p->later = event->index;
+    if (p->operation != 0 && run == p->run && event->index <= run->last) note_bucket(p, event);
 }
 
 /* A listed time means its entry, whatever the clock did before or afterwards. */
@@ -284,7 +298,16 @@ static const struct backup_list *earlier_cluster(const struct archive_survey *s,
     return NULL;
 }
 
-/* The tools also back up a cluster that was formed again on empty disks. */
+static bool has_had_messages(const struct backup_view *v)
+{
+    for (size_t i = 0; i < v->count; i++) {
+        if (stream_counts(v->streams[i]).last != 0) return true;
+    }
+    return false;
+}
+
+/* The tools also back up a cluster that was formed again on empty disks, and in which clients may
+ * have created their streams. */
 static int open_latest(struct replay *p)
 {
     struct follow_replay *r = p->r;
@@ -295,14 +318,26 @@ static int open_latest(struct replay *p)
     /* It names the reason if the newest backup is absent or cannot be read. */
     bool skipped = backup_folder_load(r->folder, NULL, r->list) != 0;
     if (r->earlier == NULL) return E_NOTFOUND;
-    for (;;) {
+    size_t with_streams = 0; /* Where the search finds the last cluster with streams, plus 1. */
+    for (bool again = false;;) {
         const struct backup_list *list = r->earlier;
+        size_t place = at;
         r->earlier = earlier_cluster(&p->survey, &at);
         rc = open_end(p, list);
         r->damaged |= skipped;
-        if (rc != 0 || r->view->count != 0 || r->earlier == NULL) break;
-        printf("The cluster of backup %s has no streams, so the one before it is restored\n",
-               list->name);
+        if (rc != 0 || again || has_had_messages(r->view)) break;
+        if (with_streams == 0 && r->view->count != 0) with_streams = place + 1;
+        again = r->earlier == NULL;
+        if (again && (with_streams == 0 || with_streams == place + 1)) break;
+        if (again) {
+            printf(
+                "No cluster has had messages, so the last one with streams is restored instead\n");
+            at = with_streams - 1;
+            r->earlier = &p->survey.backups[at];
+        } else {
+            printf("The cluster of backup %s has no %s, so the one before it is restored\n",
+                   list->name, r->view->count != 0 ? "messages" : "streams");
+        }
     }
     if (rc == 0 && r->earlier != NULL)
         (void)backup_fail(
@@ -342,21 +377,24 @@ int follow_replay_until(struct follow_replay *r, const char *until)
 
 int follow_replay_operation(struct follow_replay *r,
                             log_index index,
-                            const struct state_watcher *watcher)
+                            const struct follow_watchers *watchers)
 {
     struct replay p;
     int rc = begin(&p, r);
     p.operation = index;
-    p.watcher = watcher;
     if (rc == 0) rc = archive_survey_run(&p.survey);
     int unreadable = rc == 0 ? follow_events_each(&p.archive, offer_event, &p) : 0;
     const char *what = arena_print(&r->folder->arena, "a delete or purge #%" PRIu64, index);
+    if (rc == 0 && p.last_later != 0) {
+        p.index = p.last_later;
+        p.watcher = &watchers->first;
+        p.later = &watchers->later;
+        rc = rebuild_or_refuse(&p, what);
+    }
     p.index = index;
-    if (p.later != 0)
-        printf("#%" PRIu64 " has removed later keys of %s. To get those too, undo it first: a key "
-                           "that is back stays as it is\n",
-               p.later, p.bucket);
-    if (rc == 0) rc = rebuild_or_refuse(&p, what);
+    p.watcher = &watchers->last;
+    if (rc == 0) rc = *watchers->rc != 0 ? *watchers->rc : rebuild_or_refuse(&p, what);
+    map_free(&p.buckets);
     log_archive_close(&p.archive);
     return rc == E_INVAL && unreadable != 0 ? unreadable : rc;
 }

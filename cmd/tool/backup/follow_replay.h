@@ -18,14 +18,22 @@ struct follow_replay {
     int64_t later_ns;                  /* The archive has more entries, up to this time; or 0. */
 };
 
+/* Without a later removal, only `last` is used. */
+struct follow_watchers {
+    struct state_watcher first; /* Sees the operation's entry, */
+    struct state_watcher later; /* and this one the entries up to the later removal. */
+    struct state_watcher last;  /* Sees the operation's entry in a second replay, */
+    const int *rc;              /* unless the others have set this. */
+};
+
 /* Reads the number of an entry, with or without a # before it. */
 bool follow_replay_number(const char *text, log_index *out);
 /* Opens the state just before a time (typed_time.h) or an entry. FOLLOW_REPLAY_LATEST is the last
- * state of the newest cluster that has streams; it needs no archive. */
+ * state of the newest cluster that has had messages, or else streams; it needs no archive. */
 NODISCARD int follow_replay_until(struct follow_replay *r, const char *until);
-/* Replays up to a listed delete or purge. The watcher sees that entry alone. */
+/* Replays up to a listed delete or purge. */
 NODISCARD int follow_replay_operation(struct follow_replay *r,
                                       log_index index,
-                                      const struct state_watcher *watcher);
+                                      const struct follow_watchers *watchers);
 /* Sets r->later_ns for a restore of r->list alone. */
 void follow_replay_find_later(struct follow_replay *r);

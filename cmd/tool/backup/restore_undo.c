@@ -3,7 +3,9 @@
  * The tool replays the archive up to the operation. Apply calls it just before the operation
  * removes anything, also in the middle of an entry. The tool then sends the lost messages
  * (undo_lost.h), or the whole stream if the target lacks it. The target decides which messages come
- * back, and stores how far the undo has come (store/state/undo). */
+ * back, and stores how far the undo has come (store/state/undo).
+ *
+ * If later operations have removed keys of the same bucket, a first replay finds those. */
 #include "cmd/tool/backup/restore_undo.h"
 
 #include <inttypes.h>
@@ -28,6 +30,7 @@ struct undo {
     struct restore_job *job;
     uint64_t operations; /* Of the entry so far, also those that the user has not chosen. */
     size_t chosen;
+    struct undo_later later;
     int rc;
     /* Of the operation at hand. */
     struct undo_lost lost;
@@ -48,7 +51,7 @@ static struct text reader_name(const void *plan)
 static int count_message(struct undo_lost *lost, const struct backup_lost *m)
 {
     struct undo *u = CONTAINER_OF(lost, struct undo, lost);
-    if (m->number <= u->target.undo_done) return 0;
+    if (m->number <= u->target.undo_done || m->outdated) return 0;
     for (struct reader r = reader_of(m->readers.at, m->readers.bytes); reader_left(&r) != 0;) {
         bool had = reader_u8(&r) != 0;
         struct reader_plan *plan = map_get(&u->by_name, reader_text16(&r));
@@ -99,6 +102,10 @@ static int announce(struct undo *u)
                    ? "those that have not expired since"
                    : "those that were not written again and have not expired");
     }
+    if (open && u->lost.outdated != 0)
+        printf("  %" PRIu64 " were written again, and removed by the operations up to #%" PRIu64
+               ". Undo those to get them\n",
+               u->lost.outdated, undo_later_changed(&u->later, u->lost.stream));
     for (size_t i = 0; i < u->reader_count; i++) {
         if (open) print_reader(u, &u->readers[i]);
         consumer_config_free(&u->readers[i].config);
@@ -167,6 +174,12 @@ static int send_whole(struct undo *u)
     if (u->lost.removal->kind != REMOVAL_DELETE)
         return backup_fail(
             E_NOTFOUND, "the target has no %s. Undo its deletion first, or create it", u->stream);
+    log_index later = undo_later_changed(&u->later, s);
+    if (later != 0)
+        return backup_fail(E_DENIED,
+                           "%s had newer values later. Undo #%" PRIu64 " first; or, for the older "
+                           "stream alone, use --until %" PRIu64 " with --stream",
+                           u->stream, later, j->undo);
     printf("#%" PRIu64 " deleted %s. The undo restores it with %" PRIu64
            " messages and %zu consumers, "
            "which continue where they were\n",
@@ -231,13 +244,26 @@ static void on_removing(void *ctx, struct stream *s, const struct state_removal 
         !command_line_selects(&j->streams, s->config.name))
         return;
     u->chosen++;
-    u->lost = (struct undo_lost){.stream = s, .removal = removal};
+    u->lost = (struct undo_lost){.stream = s, .removal = removal, .later = &u->later};
     u->lost.id = XXH3_64bits(identity, sizeof identity) >> 1 | 1; /* JSON has 63 bits. */
     u->stream =
         arena_print(&j->folder.arena, "stream %.*s of account %.*s", (int)s->config.name.bytes,
                     s->config.name.at, (int)s->account.bytes, s->account.at);
     int rc = undo_operation(u);
     if (rc != 0) u->rc = rc;
+}
+
+static void on_watched(void *ctx, struct stream *s, const struct state_removal *removal)
+{
+    if (undo_lost_is_loss(s, removal)) undo_later_watch(&((struct undo *)ctx)->later, s);
+}
+
+static void on_later(void *ctx, struct stream *s, const struct state_removal *removal)
+{
+    struct undo *u = ctx;
+    if (u->rc == 0 && undo_later_note(&u->later, s, removal) != 0)
+        u->rc = backup_fail(E_CORRUPT, "the backup of stream %.*s is damaged",
+                            (int)s->config.name.bytes, s->config.name.at);
 }
 
 int restore_undo_run(struct restore_job *j)
@@ -251,8 +277,12 @@ int restore_undo_run(struct restore_job *j)
         return backup_fail(E_VERSION,
                            "--undo needs feature level %d; upgrade all nodes, or use --until",
                            LEVEL_UNDO);
-    rc = follow_replay_operation(&j->replay, j->undo,
-                                 &(struct state_watcher){.removing = on_removing, .ctx = &u});
+    const struct follow_watchers watchers = {.first = {.removing = on_watched, .ctx = &u},
+                                             .later = {.removing = on_later, .ctx = &u},
+                                             .last = {.removing = on_removing, .ctx = &u},
+                                             .rc = &u.rc};
+    rc = follow_replay_operation(&j->replay, j->undo, &watchers);
+    undo_later_free(&u.later);
     if (rc == 0 && u.chosen == 0)
         return backup_fail(
             E_NOTFOUND, "#%" PRIu64 " %s", j->undo,

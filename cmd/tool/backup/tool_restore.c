@@ -395,7 +395,7 @@ static bool read_words(struct restore_job *j, int argc, char **argv)
         {"--account", "NAME", "only this account; may be repeated", .list = &j->accounts},
         {"--until", "TIME", "the state just before this time, such as \"2027-01-02 03:04 UTC\" or \"10m ago\", "
          "or before the entry of this number; it needs gannet backup --follow. With latest: all that "
-         "DIR has of the last cluster with streams", .text = &j->until},
+         "DIR has of the last cluster with data", .text = &j->until},
         {"--undo", "NUMBER", "put back what this delete or purge of gannet backup list has removed",
          .text = &undo, .once = true},
         {"--dry-run", NULL, "say what would be done, and write nothing", .on = &j->dry_run},

@@ -10,6 +10,8 @@
 #include "store/state/stream/restore_rules.h"
 #include "store/store_query.h"
 
+#define DESCRIPTIONS TEXT("$O.*.M.>")
+
 struct description {
     struct text name, nuid;
     bool deleted;
@@ -69,12 +71,14 @@ bool undo_lost_is_loss(struct stream *s, const struct state_removal *removal)
 
 struct search {
     struct undo_lost *u;
+    struct undo_later *noted;
     struct stream *s;
     struct text filter; /* Empty: all subjects. */
     stream_seq below;
     bool same;             /* The live stream has the same sequences. */
     struct writer earlier; /* The removals that were under way (backup_removals). */
     struct writer readers, header;
+    struct map kept_chunks; /* By a hash of their subject: those of the descriptions that stay. */
 };
 
 /* Lowers x->below, so that a purge spares its newest matches. */
@@ -115,6 +119,96 @@ static bool is_lost(const struct search *x, const struct store_msg *m)
     /* A replaced copy gets the message from its origin again. */
     return header_find(m->header, SOURCE_HEADER).bytes == 0 &&
            (replacement->created_ns != x->s->created_ns || !store_has(replacement->store, m->seq));
+}
+
+static bool is_last(const struct search *x, const struct store_msg *m, uint64_t *count)
+{
+    struct store_subject row = {0};
+    bool found = store_subject_get(x->s->store, m->subject, &row) == 0;
+    *count = row.count;
+    return found && row.last == m->seq;
+}
+
+/* Visits the messages before `below` that match the filter. */
+static int walk(struct search *x,
+                struct text filter,
+                stream_seq below,
+                int (*visit)(struct search *x, const struct store_msg *m))
+{
+    struct store_cursor cursor = {0};
+    struct store_msg m;
+    int rc = 0;
+    for (stream_seq next = stream_counts(x->s).first; rc == 0 && next < below;) {
+        int found =
+            store_next(x->s->store, &next, &filter, filter.bytes != 0, UINT32_MAX, &cursor, &m);
+        if (found == E_NOTFOUND) break;
+        if (found != 0 && found != E_AGAIN) rc = E_CORRUPT;
+        if (found == 0) rc = visit(x, &m);
+    }
+    store_cursor_close(&cursor);
+    return rc;
+}
+
+/* ---- later operations ---- */
+
+static uint64_t stream_key(const struct stream *s)
+{
+    return map_hash(map_hash(0, s->account), s->config.name);
+}
+
+static void add_key(struct map *set, uint64_t key)
+{
+    if (map_get_u64(set, key) == NULL) map_put_u64(set, key, set);
+}
+
+void undo_later_watch(struct undo_later *l, const struct stream *s)
+{
+    l->since_ns = state_now(s->state).ns;
+    if (holds_objects(s) || holds_keys(s)) add_key(&l->watched, stream_key(s));
+}
+
+static int note_later(struct search *x, const struct store_msg *m)
+{
+    uint64_t count = 0;
+    if (m->time_ns < x->noted->since_ns || !is_lost(x, m) || !is_last(x, m, &count) ||
+        (holds_objects(x->s) && !subject_match(DESCRIPTIONS, m->subject)))
+        return 0;
+    log_index *last = map_get_u64(&x->noted->changed, stream_key(x->s));
+    if (last == NULL) {
+        last = arena_alloc(&x->noted->arena, sizeof *last);
+        map_put_u64(&x->noted->changed, stream_key(x->s), last);
+    }
+    *last = state_at(x->s->state).index + 1;
+    add_key(&x->noted->subjects, map_hash(stream_key(x->s), m->subject));
+    return 0;
+}
+
+int undo_later_note(struct undo_later *l, struct stream *s, const struct state_removal *removal)
+{
+    struct undo_lost u = {.stream = s, .removal = removal};
+    struct search x = {.u = &u, .s = s, .noted = l};
+    if (removal->kind == REMOVAL_ROLLUP || stream_restoring(s) ||
+        map_get_u64(&l->watched, stream_key(s)) == NULL)
+        return 0;
+    backup_removals(s, &x.earlier);
+    int rc = find_bounds(&x);
+    if (rc == 0) rc = walk(&x, x.filter, x.below, note_later);
+    writer_free(&x.earlier);
+    return rc;
+}
+
+log_index undo_later_changed(const struct undo_later *l, const struct stream *s)
+{
+    const log_index *last = map_get_u64(&l->changed, stream_key(s));
+    return last != NULL ? *last : 0;
+}
+
+void undo_later_free(struct undo_later *l)
+{
+    map_free(&l->watched);
+    map_free(&l->changed);
+    map_free(&l->subjects);
+    arena_free(&l->arena);
 }
 
 /* ---- records ---- */
@@ -178,12 +272,18 @@ static int send(struct search *x, struct backup_lost *lost, const struct store_m
     return rc;
 }
 
-/* Returns a group that a later message of the subject outdates. `seq` is its last message. */
-static struct backup_lost group_of(const struct search *x, struct text guard, stream_seq seq)
+/* Returns a group that a later message of the subject outdates. `m` is its last message. */
+static struct backup_lost
+group_of(const struct search *x, struct text guard, const struct store_msg *m)
 {
-    struct backup_lost lost = {.guard = guard, .present = x->same ? seq : 0};
+    struct backup_lost lost = {.guard = guard, .present = x->same ? m->seq : 0};
     const struct state_removal *removal = x->u->removal;
-    if (x->same) lost.newer = removal->kind == REMOVAL_ROLLUP ? x->below : seq;
+    int64_t now_ns = state_now(x->s->state).ns;
+    lost.removed_ns = now_ns > m->time_ns ? now_ns : m->time_ns;
+    lost.outdated = map_get_u64(&x->u->later->subjects, map_hash(stream_key(x->s), guard)) != NULL;
+    x->u->outdated += lost.outdated;
+    x->u->groups++;
+    if (x->same) lost.newer = removal->kind == REMOVAL_ROLLUP ? x->below : m->seq;
     if (removal->replacement != NULL && removal->replacement->created_ns == x->u->live_created_ns)
         lost.newer = stream_counts(x->s).last;
     return lost;
@@ -213,20 +313,11 @@ static int send_subject(struct search *x,
     return rc == E_NOTFOUND ? 0 : rc;
 }
 
-static bool is_last(const struct search *x, const struct store_msg *m, uint64_t *count)
-{
-    struct store_subject row = {0};
-    bool found = store_subject_get(x->s->store, m->subject, &row) == 0;
-    *count = row.count;
-    return found && row.last == m->seq;
-}
-
 static int send_key(struct search *x, const struct store_msg *m)
 {
     uint64_t count = 0;
     if (!is_lost(x, m) || !is_last(x, m, &count)) return 0;
-    struct backup_lost lost = group_of(x, m->subject, m->seq);
-    x->u->groups++;
+    struct backup_lost lost = group_of(x, m->subject, m);
     int rc = count > 1 ? send_subject(x, &lost, m->subject, m->seq, false) : 0;
     return rc == 0 ? send(x, &lost, m) : rc;
 }
@@ -245,13 +336,26 @@ send_chunks(struct search *x, const struct store_msg *m, const struct undo_objec
     if (object->deleted || (!chunk_lost && !is_lost(x, m)) ||
         (chunked ? row.count : 0) < object->chunk_count)
         return 0;
-    struct backup_lost lost = group_of(x, m->subject, m->seq);
+    /* A client renames an object by adding a description and purging the old one. */
+    if (!chunk_lost && chunked && map_get_u64(&x->kept_chunks, map_hash(0, object->chunks)) != NULL)
+        return 0;
+    struct backup_lost lost = group_of(x, m->subject, m);
     if (chunk_lost && x->same) lost.present = chunk.seq;
     lost.clears = object->chunks;
-    x->u->groups++;
     int rc = send_subject(x, &lost, object->chunks, UINT64_MAX, true);
     lost.rolls_up = true;
     return rc == 0 ? send(x, &lost, m) : rc;
+}
+
+static int note_kept(struct search *x, const struct store_msg *m)
+{
+    struct arena arena = {0};
+    struct undo_object object;
+    if (!is_lost(x, m) && undo_lost_read_object(&arena, m->subject, m->body, &object) &&
+        !object.deleted)
+        add_key(&x->kept_chunks, map_hash(0, object.chunks));
+    arena_free(&arena);
+    return 0;
 }
 
 static int send_object(struct search *x, const struct store_msg *m)
@@ -271,8 +375,7 @@ static int send_message(struct search *x, const struct store_msg *m)
     if (!is_lost(x, m)) return 0;
     bool schedules =
         x->s->config.allow_msg_schedules && header_find(m->header, "Nats-Schedule").bytes != 0;
-    struct backup_lost lost = group_of(x, schedules ? m->subject : TEXT(""), m->seq);
-    x->u->groups++;
+    struct backup_lost lost = group_of(x, schedules ? m->subject : TEXT(""), m);
     return send(x, &lost, m);
 }
 
@@ -280,25 +383,18 @@ int undo_lost_each(struct undo_lost *u)
 {
     struct stream *s = u->stream;
     struct search x = {.u = u, .s = s, .same = u->live_created_ns == s->created_ns};
-    struct store_cursor cursor = {0};
-    struct store_msg m;
     bool objects = holds_objects(s);
     bool keys = !objects && holds_keys(s);
-    u->messages = u->groups = 0;
+    u->messages = u->groups = u->outdated = 0;
     u->unit = objects ? "objects" : keys ? "keys" : "messages";
     backup_removals(s, &x.earlier);
     int rc = find_bounds(&x);
     /* An object may lose its chunks and keep its description. */
-    struct text filter =
-        objects && u->removal->kind != REMOVAL_ROLLUP ? TEXT("$O.*.M.>") : x.filter;
-    for (stream_seq next = stream_counts(s).first; rc == 0 && (objects || next < x.below);) {
-        int found =
-            store_next(s->store, &next, &filter, filter.bytes != 0, UINT32_MAX, &cursor, &m);
-        if (found == E_NOTFOUND) break;
-        if (found != 0 && found != E_AGAIN) rc = E_CORRUPT;
-        if (found == 0) rc = (objects ? send_object : keys ? send_key : send_message)(&x, &m);
-    }
-    store_cursor_close(&cursor);
+    struct text filter = objects && u->removal->kind != REMOVAL_ROLLUP ? DESCRIPTIONS : x.filter;
+    if (rc == 0 && objects) rc = walk(&x, filter, UINT64_MAX, note_kept);
+    if (rc == 0 && objects) rc = walk(&x, filter, UINT64_MAX, send_object);
+    if (rc == 0 && !objects) rc = walk(&x, filter, x.below, keys ? send_key : send_message);
+    map_free(&x.kept_chunks);
     writer_free(&x.earlier);
     writer_free(&x.readers);
     writer_free(&x.header);

@@ -115,7 +115,7 @@ backup:
 # A Job that restores a backup from the backup's claim into this release, which must have no streams yet.
 restore:
   enabled: false
-  name: "" # One backup. Default: all that the claim has of the last cluster with streams.
+  name: "" # One backup. Default: all that the claim has of the last cluster with data.
   until: "" # As for gannet restore --until; with a name, latest adds the log after that backup.
   accounts: [] # Default: all.
   resume: false # Continue a restore that was interrupted.

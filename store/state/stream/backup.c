@@ -17,7 +17,8 @@
 /* clang-format off */
 static const struct wire_field *const lost_fields = WIRE_LIST(
     WIRE(U64, backup_lost, undo), WIRE(VARINT, backup_lost, number), WIRE(BOOL, backup_lost, continues),
-    WIRE(BOOL, backup_lost, rolls_up), WIRE(VARINT, backup_lost, present), WIRE(TEXT16, backup_lost, guard),
+    WIRE(BOOL, backup_lost, rolls_up), WIRE(BOOL, backup_lost, outdated), WIRE(U64, backup_lost, removed_ns),
+    WIRE(VARINT, backup_lost, present), WIRE(TEXT16, backup_lost, guard),
     WIRE(VARINT, backup_lost, newer), WIRE(TEXT16, backup_lost, clears), WIRE(TEXT32, backup_lost, readers));
 /* clang-format on */
 

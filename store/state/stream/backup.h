@@ -63,6 +63,8 @@ struct backup_lost {
     uint64_t number;     /* The message's place in that undo, from 1. */
     bool continues;      /* It belongs to the group of the message before it. */
     bool rolls_up;       /* It replaces the messages of its subject. */
+    bool outdated;       /* It is left out. */
+    int64_t removed_ns;  /* A message with a later time is a new one, whatever its sequence. */
     stream_seq present;  /* If the stream has this sequence, it has not lost the group. */
     struct text guard;   /* A subject, or empty. The message is left out if that subject */
     stream_seq newer;    /* has a message after this sequence, other than the one just put back. */

@@ -39,19 +39,28 @@ static struct store_subject subject_row(struct stream *s, struct text subject)
     return apply_read(store_subject_get(s->store, subject, &row)) ? row : (struct store_subject){0};
 }
 
+/* A stream that was restored from an older backup uses the lost sequences again. */
+static bool has_from_before(struct stream *s, stream_seq seq, int64_t time_ns)
+{
+    struct store_msg m;
+    return seq != 0 && store_has(s->store, seq) &&
+           apply_read(store_get(s->store, seq, &s->state->cursor, &m)) && m.time_ns <= time_ns;
+}
+
 static bool comes_back(struct stream *s, const struct backup_lost *lost, stream_seq last_put)
 {
     const struct store_msg *m = &lost->message;
-    if (lost->continues && last_put == 0) return false;
-    if (!lost->continues &&
-        (expired(s, m) || (lost->present && store_has(s->store, lost->present))))
+    int64_t before_ns = lost->removed_ns > m->time_ns ? lost->removed_ns : m->time_ns;
+    if (lost->outdated || (lost->continues && last_put == 0)) return false;
+    if (!lost->continues && (expired(s, m) || has_from_before(s, lost->present, before_ns)))
         return false;
     if (lost->guard.bytes == 0) { /* Newer messages may have filled the subject. */
         int64_t most = s->config.max_msgs_per_subject;
         return most <= 0 || subject_row(s, m->subject).count < (uint64_t)most;
     }
     stream_seq last = subject_row(s, lost->guard).last;
-    return last <= lost->newer || last == last_put;
+    return last == 0 || last == last_put ||
+           (last <= lost->newer && has_from_before(s, last, before_ns));
 }
 
 static int check_room(struct apply *a, struct stream *s, const struct store_msg *m)

@@ -34,7 +34,7 @@ def followed(env, follower, node=None):
     client = login(node)
     client.api("STREAM.CREATE.S", {"name": "S"})
     follower.start([node])
-    follower.moment()
+    follower.ready()
     return node, client
 
 
@@ -50,6 +50,29 @@ def test_the_end_of_a_span_has_everything_and_a_plain_restore_names_what_it_leav
     assert count(login(new)) == 0
     tool(env, *advice.split(), "--server", url(new))
     assert count(login(new)) == 10
+
+
+def test_the_latest_state_is_not_that_of_a_cluster_whose_streams_never_had_a_message(env, follower):
+    def add_cluster(name, stream, messages):
+        [node] = backups.start(env, name)
+        client = login(node)
+        if stream:
+            client.api(f"STREAM.CREATE.{stream}", {"name": stream})
+        for _ in range(messages):
+            client.js_pub(stream, b"x")
+        tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
+        return node, client
+
+    add_cluster("unused", None, 0)
+    add_cluster("idle", "IDLE", 0)
+    node, client = add_cluster("target", None, 0)
+    follower.restore(node, "--until", "latest")
+    assert client.api("STREAM.NAMES")["streams"] == ["IDLE"]
+    client.api("STREAM.DELETE.IDLE")
+    add_cluster("lost", "S", 5)
+    add_cluster("formed_again", "S", 0)
+    follower.restore(node, "--until", "latest")
+    assert count(client) == 5
 
 
 def test_a_time_is_read_in_the_zone_that_it_names(env, follower):
@@ -145,6 +168,7 @@ def test_a_dead_follower_and_a_late_backup_are_reported_after_a_restart(env, fol
     node = env.server("-c", env.file("old.conf", backups.ACCOUNTS), start=False).monitored()
     injection.SkippedTime(node)
     node, _ = followed(env, follower, node.start())
+    follower.moment()
     follower.stop()
     node.faults.skip(2 * 3600)
     tool(env, "backup", "--dir", str(follower.folder), "--server", url(node))
@@ -187,8 +211,9 @@ def test_a_replacement_is_one_step_and_its_workers_go_on(env, follower):
 
 
 def test_if_one_replacement_fails_no_stream_is_replaced(env, follower):
-    [node] = backups.start(env, "old", config=backups.ACCOUNTS + "jetstream { max_file_store: 3MB }")
-    client = login(node)
+    node = env.server("-c", env.file("old.conf", backups.ACCOUNTS + "jetstream { max_file_store: 3MB }"), start=False)
+    injection.SkippedTime(node.monitored())
+    client = login(node.start())
     for name in ("LARGE", "SMALL"):
         client.api(f"STREAM.CREATE.{name}", {"name": name})
     backups.fill(client, "LARGE", 20, 100_000)
@@ -196,6 +221,7 @@ def test_if_one_replacement_fails_no_stream_is_replaced(env, follower):
     client.js_pub("SMALL", b"later")
     before = picture(client, with_messages=False)
     assert "2 of 2 streams were not restored" in follower.restore(node, "--replace", status=1)
+    node.faults.skip(10)
     eventually(lambda: picture(client, with_messages=False) == before, 30, "the deletion of the replacements")
 
 

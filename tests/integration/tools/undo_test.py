@@ -26,7 +26,7 @@ def followed(env, follower, size=1):
     nodes = backups.start(env, "old", size)
     client = login(nodes[-1])
     follower.start(nodes)
-    follower.moment()
+    follower.ready()
     return nodes[0], client
 
 
@@ -287,7 +287,7 @@ def test_an_encrypted_archive_is_undone_by_a_restricted_user(env, follower):
     [node] = backups.start(env, "old", config=config)
     client, follower.key = login(node), ("--key-file", key)
     follower.start([node])
-    follower.moment()
+    follower.ready()
     create(client, "S")
     largest = os.urandom(client.info["max_payload"])
     client.js_pub("s.1", largest)
@@ -324,7 +324,7 @@ def test_a_deleted_work_queue_returns_with_its_consumers_only_once(env, follower
     assert state(client, "S")["messages"] == 0
 
 
-def test_the_deletion_of_an_object_is_one_line(env, follower):
+def test_the_deletion_of_an_object_is_one_line_and_a_rename_is_no_loss(env, follower):
     node, client = followed(env, follower)
     create(client, "OBJ_O")
     store_object(client, "report", [b"a", b"b"])
@@ -338,6 +338,11 @@ def test_the_deletion_of_an_object_is_one_line(env, follower):
     store_object(client, "report", [b"c"])
     assert "removed no current objects" in follower.restore(node, "--undo", follower.last())
     assert objects(client) == {"report": [b"c"]}
+    renamed = json.dumps({**description(client, "report"), "name": "renamed"})
+    client.js_pub("$O.O.M.renamed", renamed, headers={"Nats-Rollup": "sub"})
+    client.api("STREAM.PURGE.OBJ_O", {"filter": "$O.O.M.report"})
+    follower.restore(node, "--undo", follower.last())
+    assert objects(client) == {"renamed": [b"c"]}  # Two objects must not share their chunks.
 
 
 def test_an_undo_stops_at_a_limit_and_leaves_out_what_has_expired_or_is_back(env, follower):
@@ -378,6 +383,59 @@ def test_the_undo_of_a_replacement_returns_the_later_values(env, follower):
     client.js_pub("$KV.B.c", b"third")
     follower.restore(node, "--undo", follower.last())
     assert sorted(bodies(client, "KV_B")) == [b"first", b"second", b"second", b"third"]
+
+
+def test_sequences_that_an_older_backup_has_used_again_are_not_taken_for_the_lost_ones(env, follower):
+    [node] = backups.start(env, "old")
+    client = login(node)
+    for name, subject in (("S", "s.1"), ("KV_B", "$KV.B.a")):
+        create(client, name)
+        client.js_pub(subject, b"first")
+    follower.start([node])
+    follower.ready()
+    for subject in ("s.1", "$KV.B.b", "$KV.B.a"):
+        client.js_pub(subject, b"lost")
+    for name in ("S", "KV_B"):
+        client.api(f"STREAM.DELETE.{name}")
+    follower.restore(node)
+    for subject in ("s.1", "$KV.B.a"):
+        client.js_pub(subject, b"new")
+    for number, _ in follower.operations():
+        follower.restore(node, "--undo", number)
+    assert bodies(client, "S") == [b"first", b"new", b"lost"]
+    assert keys(client) == {"$KV.B.a": [b"first", b"new"], "$KV.B.b": [b"lost"]}
+
+
+def test_two_mistakes_in_one_bucket_may_be_undone_oldest_first(env, follower):
+    node, client = followed(env, follower)
+    for name in ("KV_B", "OBJ_O"):
+        create(client, name)
+    for value, names in ((b"old", "abc"), (b"new", "a")):
+        for name in names:
+            client.js_pub(f"$KV.B.{name}", value)
+            store_object(client, name, [value])
+        client.api("STREAM.PURGE.KV_B")
+        client.api("STREAM.PURGE.OBJ_O")
+    client.js_pub("$KV.B.c", b"", headers={"KV-Operation": "DEL"})
+    client.api("STREAM.PURGE.KV_B", {"filter": "$KV.B.c"})  # As a compaction does.
+    *mistakes, _ = follower.operations()
+    assert "2 were written again" in [follower.restore(node, "--undo", number) for number, _ in mistakes][0]
+    assert keys(client) == {"$KV.B.a": [b"new"], "$KV.B.b": [b"old"]}
+    assert objects(client) == {"a": [b"new"], "b": [b"old"], "c": [b"old"]}
+
+
+def test_a_bucket_that_was_deleted_twice_returns_with_its_newer_values(env, follower):
+    node, client = followed(env, follower)
+    for value, names in ((b"old", "ab"), (b"new", "a")):
+        create(client, "KV_B")
+        for name in names:
+            client.js_pub(f"$KV.B.{name}", value)
+        client.api("STREAM.DELETE.KV_B")
+    (older, _), (newer, _) = follower.operations()
+    assert f"Undo #{newer} first" in follower.restore(node, "--undo", older, status=1)
+    for number in (newer, older):
+        follower.restore(node, "--undo", number)
+    assert keys(client) == {"$KV.B.a": [b"new"], "$KV.B.b": [b"old"]}
 
 
 def test_a_missing_stream_and_a_cluster_of_an_older_level_are_named(env, follower):
