@@ -97,7 +97,8 @@ int segment_create(struct env *env,
                    struct segment **out)
 {
     struct segment *s = segment_new(env, dir, number);
-    int rc = env->ops->file_open(env, s->path, open_flags(cached) | ENV_CREATE | ENV_EXCL, &s->file);
+    int flags = open_flags(cached) | ENV_CREATE | ENV_EXCL | ENV_IN_PLACE;
+    int rc = env->ops->file_open(env, s->path, flags, &s->file);
     if (rc == 0) rc = fill(s, pages, sparse);
     if (rc == E_FULL && s->file != NULL) {
         rc = reserve_file_cover(env, dir, s->file, (uint64_t)pages * LOG_PAGE_BYTES);

@@ -47,6 +47,7 @@ enum env_open {
     ENV_EXCL = 8,    /* with ENV_CREATE: E_EXISTS when present */
     ENV_DIRECT = 16, /* bypass the page cache where the filesystem takes it; reads, writes and buffers
                         are then 4096-aligned; without support the flag is ignored */
+    ENV_IN_PLACE = 32, /* A new file must not be copied on write, where the file system can do that. */
 };
 
 /* The contract of an environment; callers use the inline calls below. */

@@ -31,11 +31,11 @@
 
 #include "store/base/err.h"
 #include "store/base/file.h"
-#include "store/base/inodes.h"
 #include "store/base/logger.h"
 #include "store/base/priority.h"
 #include "store/base/scheduler.h"
 #include "store/base/stats.h"
+#include "store/base/volume.h"
 
 #define STALL_NS (100 * NS_PER_MS)    /* 10 times what a turn may take (design 2) */
 #define STALL_LINE_NS (10 * NS_PER_S) /* between two lines about it */
@@ -428,6 +428,7 @@ static int uv_file_open(struct env *e, const char *path, int flags, struct env_f
     }
     if (fd < 0 && errno == EEXIST && (flags & ENV_EXCL)) return E_EXISTS;
     if (fd < 0) return missing_or_failed("open", path, errno);
+    if (flags & ENV_IN_PLACE) volume_overwrite_in_place(fd);
     size_t path_bytes = strlen(path) + 1;
     *out = check_alloc(sizeof **out + path_bytes);
     memcpy((*out)->path, path, path_bytes);
@@ -593,7 +594,7 @@ uv_disk_space(struct env *e, const char *path, uint64_t *total_bytes, uint64_t *
     if (statvfs(path, &info) != 0) return err_from_errno(errno);
     if (info.f_blocks == 0) return E_INVAL; /* A FUSE file system need not know its size. */
     *total_bytes = (uint64_t)info.f_blocks * info.f_frsize;
-    *free_bytes = inodes_are_out(path, &info) ? 0 : (uint64_t)info.f_bavail * info.f_frsize;
+    *free_bytes = volume_lacks_inodes(path, &info) ? 0 : (uint64_t)info.f_bavail * info.f_frsize;
     return 0;
 }
 

@@ -46,13 +46,13 @@ class SmallDisk:
 class HangingDisk:
     """A folder whose writes wait while it is frozen; not mounted where this user may not."""
 
-    def __init__(self, folder, size="1G", image=None):
+    def __init__(self, folder, size="1G", image=None, kind="ext4"):
         self.folder = folder
         os.makedirs(folder, exist_ok=True)
         image = image or folder + ".img"
         self.mounted = os.geteuid() == 0 and all(
             subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=False).returncode == 0
-            for command in (["truncate", "-s", size, image], ["mkfs.ext4", "-q", image],
+            for command in (["truncate", "-s", size, image], [f"mkfs.{kind}", "-q", image],
                             ["mount", "-o", "loop", image, folder]))
 
     def freeze(self):

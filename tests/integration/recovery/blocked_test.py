@@ -1,4 +1,4 @@
-"""A log reader that stalls, a name server that is silent and a volume without inodes block no node."""
+"""A log reader that stalls, a silent name server, a volume without inodes and a full btrfs block no node."""
 
 import contextlib
 import os
@@ -12,7 +12,7 @@ import pytest
 import disks
 import natsraw
 import runner
-from js_helpers import make
+from js_helpers import consumer, make, publish
 from servers import WAIT_S, eventually, free_port
 
 
@@ -86,3 +86,29 @@ def test_a_volume_without_inodes_counts_as_full(env):
         for name in filter(os.path.exists, files):
             os.unlink(name)
         assert eventually(lambda: client.js_pub("s.a"), WAIT_S)["seq"] == 2
+
+
+def test_acks_go_on_when_another_program_fills_a_btrfs_volume(env):
+    env.only_gannet()
+    node = env.server(start=False)
+    disk = disks.HangingDisk(node.store, "400M", kind="btrfs")
+    if not disk.mounted:
+        raise runner.Skip("only root can mount a disk, and the kernel must have btrfs")
+    with contextlib.ExitStack() as stack:
+        stack.callback(disk.unmount)
+        stack.callback(node.kill)
+        client = node.start().wait_jetstream().client()
+        make(client)
+        consumer(client, "S", "c")
+        publish(client, "s.a", 100)
+        disks.fill(node.store, 8 << 20)
+        with open(os.path.join(node.store, disks.FILLER), "ab", buffering=0) as other:
+            for size in (1 << 20, 4096, 4096):
+                with contextlib.suppress(OSError):
+                    for _ in range(20_000):
+                        other.write(os.urandom(size))
+                with contextlib.suppress(OSError):
+                    os.fsync(other.fileno())
+        for _ in range(100):
+            client.double_ack(client.fetch("S", "c", 1, WAIT_S)[0], WAIT_S)
+        assert client.api("STREAM.PURGE.S", timeout=WAIT_S)["purged"] == 100
