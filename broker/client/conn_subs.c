@@ -176,7 +176,7 @@ static void offer_as_worker(struct sub *sub, const struct message *m)
                        .key = sub->key,
                        .rank = worker_rank_of(m, sub->looks_on, sub->queue),
                        .limited = shares_is_limited(sub->conn)};
-    if (sub->key == m->member) w.rank = WORKER_MEMBER;
+    if (sub->key == m->member) w.rank = WORKER_NAMED;
     CONTAINER_OF(sub, struct conn_sub, sub)->works |= w.rank != WORKER_ONLOOKER;
     bool listed = w.rank != WORKER_ONLOOKER && (w.limited || m->search->wanted);
     if (listed && s->grants == NULL && !permissions_publish(s->rights, m->reply)) {

@@ -324,17 +324,19 @@ router_pick_peer(struct router *r, const struct matches *m, const struct match_g
     return peers[0].node;
 }
 
-/* `plain` has the peer's plain subscriptions, or is NULL. */
-static void
-offer_peer(const struct message *msg, const struct trie_peer *plain, const struct text *queues, size_t count)
+/* Raises the rank of a peer to that of its members in the group. */
+static enum worker_rank rank_in_group(const struct matches *m,
+                                      const struct match_group *g,
+                                      const struct message *msg,
+                                      node_id peer,
+                                      enum worker_rank rank)
 {
-    struct worker peer = {.rank = WORKER_ONLOOKER};
-    if (plain != NULL) peer.rank = worker_rank_of(msg, plain->looks_on, (struct text){0});
-    for (size_t i = 0; i < count; i++) {
-        enum worker_rank rank = worker_rank_of(msg, false, queues[i]);
-        if (rank > peer.rank) peer.rank = rank;
+    for (uint32_t i = 0; i < g->peer_count; i++) {
+        const struct trie_peer *members = &m->group_peers[g->peer_first + i];
+        enum worker_rank theirs = worker_rank_of(msg, members->looks_on, g->queue);
+        if (members->node == peer && theirs > rank) rank = theirs;
     }
-    worker_offer(msg->search, peer);
+    return rank;
 }
 
 /* All that one peer gets of this message, in one call; its choices are done then. */
@@ -346,14 +348,16 @@ static void router_relay(struct router *r,
                          size_t base)
 {
     size_t count = 0;
+    enum worker_rank rank = worker_rank_of(msg, plain == NULL || plain->looks_on, (struct text){0});
     ARRAY_ROOM(r->queues, r->queue_max, m->group_count, 4);
     for (size_t i = base; i < r->choice_count; i++) {
         if (r->choices[i].peer != peer) continue;
-        struct text queue = m->groups[r->choices[i].group].queue;
-        r->queues[count++] = r->choices[i].alone ? ROUTER_ENGINE_ALONE : queue;
+        const struct match_group *g = &m->groups[r->choices[i].group];
+        r->queues[count++] = r->choices[i].alone ? ROUTER_ENGINE_ALONE : g->queue;
+        if (msg->search != NULL) rank = rank_in_group(m, g, msg, peer, rank);
         r->choices[i].peer = 0;
     }
-    if (msg->search != NULL) offer_peer(msg, plain, r->queues, count);
+    if (msg->search != NULL) worker_offer(msg->search, (struct worker){.rank = rank});
     r->o.relay(r->o.ctx, peer, msg, plain != NULL, r->queues, count);
 }
 

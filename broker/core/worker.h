@@ -10,8 +10,8 @@
 
 #include "broker/core/router.h"
 
-/* A receiver of a higher rank is the more likely worker. */
-enum worker_rank { WORKER_NONE, WORKER_ONLOOKER, WORKER_SUBSCRIBER, WORKER_MEMBER };
+/* A receiver of a higher rank is the more likely worker. A front's hub names the highest. */
+enum worker_rank { WORKER_NONE, WORKER_ONLOOKER, WORKER_SUBSCRIBER, WORKER_MEMBER, WORKER_NAMED };
 
 struct worker {
     struct sender *sender; /* A client, a client of a front, or a link. NULL for a peer. */

@@ -122,7 +122,7 @@ void front_backlog_send(struct front_backlog *b, const struct leaf_message *lm)
 {
     struct leaf_message out = *lm;
     front_channels_find(b->channels, message_route(&lm->m), lm->groups);
-    out.m.member = lm->m.search == NULL ? 0 : front_channels_offer(b->channels, lm);
+    out.m.member = front_channels_offer(b->channels, lm);
     if (must_wait(b, &out.m)) {
         keep(b, &out);
     } else {

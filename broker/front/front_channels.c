@@ -222,6 +222,8 @@ bool front_channels_full(struct front_channels *all, struct reader *r)
 
 /* ---- workers ---- */
 
+#define NO_NAME 1 /* In TO. No subscription has this key. */
+
 struct offering {
     const struct message *m;
     struct worker link;
@@ -229,17 +231,19 @@ struct offering {
     uint64_t named;
 };
 
-static void offer_sub(struct offering *o, const struct sub *s, bool names)
+static void offer_sub(struct offering *o, const struct sub *s)
 {
     const struct worker w = {.sender = s->conn->sender,
                              .key = s->key,
                              .rank = worker_rank_of(o->m, s->looks_on, s->queue),
                              .limited = o->link.limited};
     worker_offer(o->m->search, w);
-    if (w.rank <= o->best) return;
+    if (w.rank < o->best) return;
+    /* Of two equal subscribers either may acknowledge, but a hidden puller needs one to be named.
+     */
+    bool named = w.rank == WORKER_ONLOOKER ? o->m->search->accepts_onlooker : w.rank > o->best;
     o->best = w.rank;
-    bool hidden = w.rank == WORKER_ONLOOKER && o->m->search->accepts_onlooker;
-    o->named = names || hidden ? s->key : 0;
+    o->named = named ? s->key : 0;
 }
 
 /* Draws a member, as the front would: one that has room, if there is any. */
@@ -254,24 +258,32 @@ static const struct sub *draw_member(struct front_channels *all, const struct ma
     return members[start];
 }
 
-/* The front chooses among several members by itself, unless this node lists the delivery. */
+/* The front chooses among several members by itself, unless this node lists the delivery. Another
+ * server's delivery does not show whether its consumer needs the front's list. */
 uint64_t front_channels_offer(struct front_channels *all, const struct leaf_message *lm)
 {
     const struct matches *found = all->matches;
+    if (lm->m.search == NULL) {
+        bool relayed = lm->m.from != NULL && text_starts(lm->m.reply, TEXT("$JS.ACK."));
+        return all->names_workers && relayed ? NO_NAME : 0;
+    }
     struct offering o = {.m = &lm->m, .link = leaf_messages_worker(all->link, lm)};
     bool chooses = all->names_workers && (lm->m.search->wanted || o.link.limited);
     for (size_t i = 0; i < found->sub_count; i++)
-        offer_sub(&o, found->subs[i], false);
+        offer_sub(&o, found->subs[i]);
     for (size_t i = 0; i < found->group_count; i++) {
         const struct match_group *g = &found->groups[i];
         if (!text_has_word(lm->groups, g->queue)) continue;
-        if (g->member_count == 1) offer_sub(&o, found->members[g->member_first], false);
-        if (g->member_count > 1 && chooses) offer_sub(&o, draw_member(all, g), true);
+        if (g->member_count == 1) offer_sub(&o, found->members[g->member_first]);
+        if (g->member_count > 1 && chooses) offer_sub(&o, draw_member(all, g));
     }
     /* This node does not know the clients of the front's other accounts and leaf nodes. */
-    if (o.link.rank <= o.best) return all->names_workers ? o.named : 0;
-    worker_offer(lm->m.search, o.link);
-    return 0;
+    if (o.link.rank > o.best) {
+        worker_offer(lm->m.search, o.link);
+        o.named = 0;
+    }
+    if (chooses) return o.named != 0 ? o.named : NO_NAME;
+    return all->names_workers && o.best == WORKER_ONLOOKER ? o.named : 0;
 }
 
 /* ---- life ---- */

@@ -105,12 +105,13 @@ void front_clients_sent(struct front_clients *all, struct conn *c)
     front_wire_send_full(all->link, client->id, true);
 }
 
-/* An earlier hub does not say when a pulling client only looks like an onlooker. */
+/* An earlier hub says neither which deliveries to list, nor when a pulling client only looks like
+ * an onlooker. */
 bool front_clients_deliver(struct front_clients *all,
                            struct leaf_link *link,
                            struct leaf_message *lm)
 {
-    struct worker_search search = {.wanted = true};
+    struct worker_search search = {.wanted = lm->m.member != 0 || !all->hub_names_workers};
     lm->m.search = &search;
     leaf_receive_message(link, lm);
     lm->m.search = NULL;

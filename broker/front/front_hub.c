@@ -10,6 +10,7 @@
 #include "broker/account/ack_subject.h"
 #include "broker/core/sender.h"
 #include "broker/front/front_hub_impl.h"
+#include "broker/js/consumer/ack_extend.h"
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/recall_guess.h"
 #include "raft/history_file.h"
@@ -202,6 +203,7 @@ verdict_by_marks(struct recall *r, const struct consumer *c, const struct consum
         map_get_u64(&h->marks, ack_subject_consumer_key(c->stream->config.name, c->name));
     /* A mark beyond the consumer's position is that of an earlier consumer with the same name. */
     if (last == NULL || p->cseq > *last || *last > c->delivered.cseq) return VERDICT_UNSENT;
+    if (c->engine != NULL) ack_extend_moved(c->engine, h->link->conn->sender, p->cseq);
     bool late = engine_now(r->engine) - p->time_ns > c->config.ack_wait_ns / 2;
     return late && c->config.extend_ack_wait ? VERDICT_WAITING : VERDICT_NONE;
 }

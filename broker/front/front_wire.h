@@ -33,7 +33,7 @@
  *   TURN      beat, index; then for each report enum front_report, number, and two numbers
  * 2 LIMIT     number          The subscriptions that each client may have.
  * 2 DROP      channel         Close that client as a slow consumer.
- * 3 TO        router_sub_key  That subscription is the worker of the next message, if it still exists.
+ * 3 TO        router_sub_key  List the next message. That subscription is its worker, if it exists.
  *
  *   both ways
  * 2 SENT      offset          Asks for a GOT (front_window.h).

@@ -456,6 +456,8 @@ static void tick_consumer(struct js_consumer *jc)
 static void tick_timer(struct env_timer *t)
 {
     struct engine *e = CONTAINER_OF(t, struct engine, tick);
+    e->resumed = redeliver_resumed(e);
+    e->ticked = env_mono(e->o.env);
     engine_accounts_open(e);
     if (e->leads && state_level(e->o.state) >= LEVEL_STORAGE_LIMITS)
         engine_accounts_storage_limits(e);
@@ -538,6 +540,7 @@ void engine_start(struct engine *e)
     }
     copy_refresh(e);
     engine_frames_start(e);
+    e->ticked = env_mono(e->o.env);
     env_timer_start(&e->tick, JS_TICK_NS);
 }
 

@@ -102,7 +102,7 @@ struct leaf_message {
     struct message m;
     struct text groups; /* The queue groups that the other side serves, separated by blanks. */
     bool alone;         /* A request that nobody else got: the other side answers 503 if need be. */
-    bool only_watched;  /* Each plain subscriber there is an onlooker (core/worker.h). */
+    bool only_watched;  /* Each subscriber there is an onlooker (core/worker.h). */
 };
 
 /* What an extension does for a link that it has taken on. */

@@ -118,7 +118,7 @@ struct worker leaf_messages_worker(const struct leaf_link *link, const struct le
 {
     struct worker w = {.rank = worker_rank_of(&lm->m, lm->only_watched, (struct text){0})};
     for (struct text groups = lm->groups; groups.bytes != 0;) {
-        enum worker_rank rank = worker_rank_of(&lm->m, false, text_cut(&groups, ' '));
+        enum worker_rank rank = worker_rank_of(&lm->m, lm->only_watched, text_cut(&groups, ' '));
         if (rank > w.rank) w.rank = rank;
     }
     if (link == NULL) return w;

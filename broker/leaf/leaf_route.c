@@ -117,7 +117,12 @@ static void choose_groups(const struct choice *c, const struct matches *m)
         struct leaf_path *p = c->m->placed ? draw(c, m, g, true) : NULL;
         if (p == NULL) p = draw(c, m, g, false);
         if (p == NULL) continue;
-        struct writer *groups = &target_of(c->account->leaf, p)->groups;
+        struct leaf_target *t = target_of(c->account->leaf, p);
+        for (uint32_t i = 0; i < g->member_count; i++) {
+            const struct sub *member = m->members[g->member_first + i];
+            t->listens |= member->owner == p && !member->looks_on;
+        }
+        struct writer *groups = &t->groups;
         if (groups->bytes + g->queue.bytes >= LEAF_GROUPS_BYTES_MAX) continue;
         if (groups->bytes != 0) writer_u8(groups, ' ');
         writer_put(groups, g->queue.at, g->queue.bytes);

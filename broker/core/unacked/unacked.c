@@ -24,8 +24,7 @@ static void charge(struct unacked *u, uint64_t bytes)
 void unacked_count_memory(struct unacked *u)
 {
     charge(u, sizeof *u + u->head.bytes + u->run_max * sizeof *u->runs +
-                  u->reported_max * sizeof *u->reported + u->stray_max * sizeof *u->strays +
-                  u->worker_count * WORKER_BYTES);
+                  u->reported_max * sizeof *u->reported + u->worker_count * WORKER_BYTES);
 }
 
 static struct unacked *oldest_foreign(const struct unacked_account *a)
@@ -127,7 +126,7 @@ struct listed_run *unacked_run_of(const struct unacked *u, uint64_t cseq)
 
 static bool run_continues(const struct listed_run *run, const struct listed_run *next)
 {
-    return run->worker == next->worker && run->left != 0 &&
+    return run->worker == next->worker && run->left != 0 && next->acked == 0 &&
            unacked_run_last(run) + 1 == next->first && next->count <= UINT32_MAX - run->count;
 }
 
@@ -194,6 +193,13 @@ static bool make_space(struct unacked *u)
     return true;
 }
 
+static void insert_run(struct unacked *u, size_t at, struct listed_run run)
+{
+    CHECK(u->runs != NULL && u->run_count < u->run_max);
+    memmove(u->runs + at + 1, u->runs + at, (u->run_count++ - at) * sizeof run);
+    u->runs[at] = run;
+}
+
 void unacked_add(struct unacked *u, const struct worker *to, stream_seq sseq, uint64_t cseq)
 {
     CHECK(to->rank != WORKER_NONE && sseq != 0 && cseq != 0);
@@ -207,7 +213,7 @@ void unacked_add(struct unacked *u, const struct worker *to, stream_seq sseq, ui
     if (w->sent <= w->acked) worker_heard(w, cseq); /* An idle worker begins with it now. */
     if (cseq > w->sent) w->sent = cseq;
     w->left++;
-    const struct listed_run one = {cseq, 1, 1, sseq, sseq, w, w->used};
+    const struct listed_run one = {cseq, 1, 1, 0, sseq, sseq, w, w->used};
     size_t at = place_of(u, cseq);
     struct listed_run *before = at == 0 ? NULL : &u->runs[at - 1];
     if (before != NULL && run_continues(before, &one) &&
@@ -216,23 +222,42 @@ void unacked_add(struct unacked *u, const struct worker *to, stream_seq sseq, ui
         if (!to->limited) before->since = w->used;
         return;
     }
-    CHECK(u->runs != NULL && u->run_count < u->run_max);
-    memmove(u->runs + at + 1, u->runs + at, (u->run_count++ - at) * sizeof one);
-    u->runs[at] = one;
+    insert_run(u, at, one);
+}
+
+/* Returns the delivery's run, after a split that gives the delivery a bit in it; or NULL. */
+static struct listed_run *run_with_bit(struct unacked *u, uint64_t cseq)
+{
+    struct listed_run *run = unacked_run_of(u, cseq);
+    if (run == NULL || cseq - run->first < UNACKED_RUN_BITS) return run;
+    run = make_space(u) ? unacked_run_of(u, cseq) : NULL;
+    if (run == NULL) return NULL;
+    uint32_t kept = (uint32_t)(cseq - run->first) / UNACKED_RUN_BITS * UNACKED_RUN_BITS;
+    struct listed_run rest = *run;
+    rest.first += kept;
+    rest.left = rest.count = run->count - kept;
+    rest.acked = 0;
+    run->count = kept;
+    run->left -= rest.left;
+    insert_run(u, (size_t)(run - u->runs) + 1, rest);
+    return run + 1;
 }
 
 struct listed_worker *unacked_settle(struct unacked *u, uint64_t cseq, bool in_progress)
 {
-    struct listed_run *run = unacked_run_of(u, cseq);
+    struct listed_run *run = in_progress ? unacked_run_of(u, cseq) : run_with_bit(u, cseq);
     if (run == NULL) return NULL;
     struct listed_worker *w = run->worker;
     w->used = env_mono(u->all->env);
-    worker_heard(w, cseq);
-    if (cseq - in_progress > w->acked) w->acked = cseq - in_progress;
-    if (in_progress) return w;
+    /* A worker that has acknowledged later messages keeps no queue behind this one. */
+    worker_heard(w, in_progress && !w->shared && w->acked > cseq ? w->acked : cseq);
+    if (in_progress || unacked_run_has_ack(run, cseq)) return w;
+    if (cseq > w->acked) w->acked = cseq;
     CHECK(w->left >= run->left);
     w->left--;
-    if (--run->left != 0 && cseq == run->first) {
+    run->left--;
+    run->acked |= UINT64_C(1) << (cseq - run->first);
+    for (; run->left != 0 && (run->acked & 1) != 0; run->acked >>= 1) {
         run->first++;
         run->count--;
     }
@@ -254,8 +279,7 @@ void unacked_stray(struct unacked *u, const struct unacked_stray *stray)
     worker_heard(w, stray->cseq);
     if (!stray->current) return;
     w->acked = stray->cseq;
-    w->sent = stray->delivered_cseq;
-    w->holder = stray->holder;
+    if (!stray->in_progress || w->sent == 0) w->sent = stray->delivered_cseq;
 }
 
 /* A worker that has reconnected may get new deliveries while its old connection still looks open.
@@ -350,7 +374,6 @@ void unacked_free(struct unacked *u)
     map_free(&u->by_id);
     free(u->runs);
     free(u->reported);
-    free(u->strays);
     free(u);
 }
 

@@ -68,12 +68,12 @@ bool unacked_acked(struct unacked *u, struct sender *from, uint64_t cseq, bool i
 struct unacked_stray {
     struct sender *from;
     uint64_t cseq;
-    bool current; /* The delivery is pending, and `holder` is that of its pending record. */
-    uint64_t holder;
+    bool current; /* The delivery is pending. */
+    bool in_progress;
     uint64_t delivered_cseq; /* The consumer's last delivery. */
 };
-/* Counts a stray as the progress of all later deliveries that are listed for its sender, and of the
- * unlisted ones with the same holder. */
+/* Counts a stray as the progress of all later deliveries that are listed for its sender, and of all
+ * later unlisted ones. */
 void unacked_stray(struct unacked *u, const struct unacked_stray *stray);
 /* Keeps the runs of another server's report (slow_report.h) for as long as the report holds. */
 void unacked_reported(struct unacked *u, struct text payload);
@@ -88,10 +88,10 @@ struct unacked_look {
  *
  *   - if a rate limit has paused its worker since the last look, for up to RATE_LIMIT_EXTENDS_NS;
  *   - with `extends`, until its turn has come, if its worker has acknowledged a message within the
- *     last ack_wait. The turn comes when the worker has acknowledged the delivery before it.
+ *     last ack_wait. It is the turn of the first open delivery after the lowest of those acks, so
+ * an ack out of order does not end the wait of the deliveries before it.
  *
- * Workers that share a link have no turns. Their deliveries wait for one ack_wait after each ack of
- * an earlier one. Returns false if the list has become empty. */
+ * Returns false if the list has become empty. */
 bool unacked_look(struct unacked *u, struct unacked_look *look);
 /* Returns the decision of the last look for a pending delivery. */
-bool unacked_waits(const struct unacked *u, uint64_t cseq, uint64_t holder);
+bool unacked_waits(const struct unacked *u, uint64_t cseq);

@@ -8,6 +8,7 @@
 
 #define UNACKED_STRAY_KEY UINT64_MAX
 #define UNACKED_NOTHING_WAITS UINT64_MAX
+#define UNACKED_RUN_BITS 64 /* Of listed_run.acked. */
 
 struct listed_worker {
     struct list_node in_list, in_sender;
@@ -16,15 +17,15 @@ struct listed_worker {
     uint64_t id; /* Its key in unacked.by_id. */
     bool shared; /* It stands for several workers, which have no common order. */
     bool disputed;
-    bool stray;      /* It has no runs, and stands for the strays of its sender. */
-    bool gone;       /* Its sender is freed, so its runs count for nothing. */
-    bool slowed;     /* A rate limit has paused it before the last look. */
-    uint64_t holder; /* Of a stray's last pending delivery. `sent` is 0 if it has had none. */
-    uint64_t left;   /* The sum of its runs' `left`. */
-    uint64_t sent;   /* Its last delivery. */
-    uint64_t acked;  /* It is done with its deliveries up to this one, or has skipped them. */
-    uint64_t turn;   /* The delivery whose turn it was at the last look. */
-    uint64_t after;  /* The last look's decision: its deliveries after this one wait. */
+    bool stray;     /* It has no runs, and stands for the strays of its sender. */
+    bool gone;      /* Its sender is freed, so its runs count for nothing. */
+    bool slowed;    /* A rate limit has paused it before the last look. */
+    uint64_t left;  /* The sum of its runs' `left`. */
+    uint64_t sent;  /* Its last delivery. For a stray, the consumer's at its last ack. */
+    uint64_t acked; /* Its highest ack; for a stray, its last one. */
+    uint64_t turn;  /* The delivery whose turn it was at the last look. */
+    uint64_t from;  /* The lowest ack of the ack_wait before the last look. */
+    uint64_t after; /* The last look's decision: its deliveries after this one wait. */
     /* The lowest ack before each of the last looks, newest first; 0 for none. */
     uint64_t lowest[UNACKED_LOOKS_PER_WAIT + 1];
     struct mono used, reported;
@@ -33,7 +34,8 @@ struct listed_worker {
 struct listed_run {
     uint64_t first;
     uint32_t count;
-    uint32_t left;        /* Its deliveries that are not acknowledged. */
+    uint32_t left;  /* Its deliveries that are not acknowledged. */
+    uint64_t acked; /* Bit i stands for delivery first + i. Later ones are not acknowledged. */
     stream_seq low, high; /* The range of their stream sequences. */
     struct listed_worker *worker;
     struct mono since;
@@ -42,11 +44,6 @@ struct listed_run {
 struct reported_run {
     struct slow_report_run run;
     struct mono until;
-};
-
-/* The unlisted deliveries of one holder that wait because of strays. */
-struct stray_range {
-    uint64_t holder, after, last;
 };
 
 struct unacked_account {
@@ -70,8 +67,7 @@ struct unacked {
     size_t worker_count, worker_max;
     struct reported_run *reported; /* The first `reported_sorted` are sorted and disjoint. */
     size_t reported_count, reported_sorted, reported_max;
-    struct stray_range *strays;
-    size_t stray_count, stray_max;
+    uint64_t stray_after, stray_last; /* The unlisted deliveries that wait because of strays. */
     uint64_t floor_cseq;
     struct mono looked;
     struct text head; /* Of a foreign list: the ack subject without its numbers. */
@@ -93,6 +89,11 @@ struct unacked_lists {
 static inline uint64_t unacked_run_last(const struct listed_run *run)
 {
     return run->first + run->count - 1;
+}
+
+static inline bool unacked_run_has_ack(const struct listed_run *run, uint64_t cseq)
+{
+    return cseq - run->first < UNACKED_RUN_BITS && (run->acked >> (cseq - run->first) & 1) != 0;
 }
 
 static inline bool unacked_run_is_live(const struct listed_run *run)

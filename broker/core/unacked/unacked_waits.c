@@ -73,37 +73,34 @@ static void include(struct unacked_look *look, stream_seq low, stream_seq high)
     if (high > look->last) look->last = high;
 }
 
-static void add_stray_range(struct unacked *u, struct stray_range range)
-{
-    struct stray_range *same = u->strays;
-    for (size_t i = 0; i < u->stray_count; i++, same++) {
-        if (same->holder != range.holder) continue;
-        if (range.after < same->after) same->after = range.after;
-        if (range.last > same->last) same->last = range.last;
-        return;
-    }
-    ARRAY_ROOM(u->strays, u->stray_max, u->stray_count + 1, 1);
-    u->strays[u->stray_count++] = range;
-}
-
 /* Sets `after` and `slowed`, and begins the next period of the worker's acks. */
 static void look_at_worker(struct listed_worker *w, struct unacked_look *look, struct mono now)
 {
-    uint64_t lowest = look->extends ? unacked_worker_lowest(w) : UNACKED_NOTHING_WAITS;
-    w->after = w->shared || lowest == UNACKED_NOTHING_WAITS ? lowest : w->turn;
-    w->slowed = sender_was_slowed(w->sender, w->list->looked);
+    struct unacked *u = w->list;
+    w->from = look->extends ? unacked_worker_lowest(w) : UNACKED_NOTHING_WAITS;
+    w->after = w->stray || w->from == UNACKED_NOTHING_WAITS ? w->from : w->turn;
+    w->slowed = sender_was_slowed(w->sender, u->looked);
     memmove(w->lowest + 1, w->lowest, sizeof w->lowest - sizeof w->lowest[0]);
     w->lowest[0] = 0;
     if (!w->stray) {
-        if (lowest != UNACKED_NOTHING_WAITS) w->turn = 0; /* look_at_runs finds the present one. */
+        if (w->from != UNACKED_NOTHING_WAITS) w->turn = 0; /* look_at_runs finds the present one. */
         return;
     }
     w->slowed = w->slowed && now.ns - w->used.ns <= RATE_LIMIT_EXTENDS_NS;
-    struct stray_range range = {w->holder, w->after, w->sent};
-    if (w->slowed && w->acked < range.after) range.after = w->acked;
-    if (range.after >= range.last) return;
-    add_stray_range(w->list, range);
+    uint64_t after = w->slowed && w->acked < w->after ? w->acked : w->after;
+    if (after >= w->sent) return;
+    if (after < u->stray_after) u->stray_after = after;
+    if (w->sent > u->stray_last) u->stray_last = w->sent;
     include(look, 1, UINT64_MAX);
+}
+
+/* Returns the run's first unacknowledged delivery that is not before `from`, or 0. */
+static uint64_t first_open(const struct listed_run *run, uint64_t from)
+{
+    uint64_t cseq = from > run->first ? from : run->first;
+    while (unacked_run_has_ack(run, cseq))
+        cseq++;
+    return cseq <= unacked_run_last(run) ? cseq : 0;
 }
 
 static void look_at_runs(struct unacked *u, struct unacked_look *look)
@@ -114,8 +111,8 @@ static void look_at_runs(struct unacked *u, struct unacked_look *look)
         if (unacked_run_last(run) > w->after ||
             (w->slowed && unacked_run_may_extend(run, u->looked)))
             include(look, run->low, run->high);
-        if (w->turn == 0 && unacked_run_last(run) > w->acked)
-            w->turn = run->first > w->acked ? run->first : w->acked + 1;
+        if (w->turn == 0)
+            w->turn = first_open(run, w->from > u->floor_cseq ? w->from : u->floor_cseq + 1);
     }
 }
 
@@ -124,7 +121,8 @@ bool unacked_look(struct unacked *u, struct unacked_look *look)
     struct mono now = env_mono(u->all->env);
     look->first = look->last = 0;
     u->floor_cseq = look->floor_cseq;
-    u->stray_count = 0;
+    u->stray_after = UNACKED_NOTHING_WAITS;
+    u->stray_last = 0;
     unacked_tidy(u);
     sort_reported(u);
     for (size_t i = 0; i < u->reported_count; i++)
@@ -145,16 +143,12 @@ bool unacked_look(struct unacked *u, struct unacked_look *look)
     return u->worker_count != 0 || u->reported_count != 0;
 }
 
-bool unacked_waits(const struct unacked *u, uint64_t cseq, uint64_t holder)
+bool unacked_waits(const struct unacked *u, uint64_t cseq)
 {
     const struct listed_run *run = unacked_run_of(u, cseq);
     if (is_reported(u, cseq)) return true;
     if (run != NULL)
         return cseq > run->worker->after ||
                (run->worker->slowed && unacked_run_may_extend(run, u->looked));
-    for (size_t i = 0; i < u->stray_count; i++) {
-        const struct stray_range *range = &u->strays[i];
-        if (range->holder == holder) return cseq > range->after && cseq <= range->last;
-    }
-    return false;
+    return cseq > u->stray_after && cseq <= u->stray_last;
 }

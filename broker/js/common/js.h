@@ -303,6 +303,7 @@ struct engine {
     struct mono back_since; /* when one came back last */
     uint64_t epoch;         /* counts leaderships: flights of another one don't count any more */
     struct mono leads_since;
+    struct mono ticked, resumed; /* The last tick, and the last one that came after a stall. */
     int64_t led_since_ns;    /* wall time since when the leader is known as such */
     int64_t clock_offset_ns; /* entry time minus our monotonic clock, as of the last entry */
     int64_t clock_seen_ns;

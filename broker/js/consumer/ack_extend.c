@@ -1,7 +1,6 @@
 #include "broker/js/consumer/ack_extend.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "broker/core/sender.h"
 #include "broker/core/unacked/unacked.h"
@@ -13,6 +12,7 @@
 #define TURN_STEPS 32 /* Steps of a pass in one event-loop iteration. */
 /* The ack that ends a pause is read a moment after that pause. */
 #define JUST_SLOWED_NS NS_PER_S
+#define PULLS_KEY 2 /* A client's pulls fill one queue, although each may have its own inbox. */
 
 struct ack_extend {
     struct js_consumer *consumer;
@@ -57,7 +57,7 @@ verdict(struct recall *r, const struct consumer *c, const struct consumer_pendin
 {
     const struct ack_extend *x = CONTAINER_OF(r, struct ack_extend, pass);
     (void)c;
-    return unacked_waits(x->list, p->cseq, p->holder) ? VERDICT_WAITING : VERDICT_NONE;
+    return unacked_waits(x->list, p->cseq) ? VERDICT_WAITING : VERDICT_NONE;
 }
 
 static void await_look(struct ack_extend *x)
@@ -118,19 +118,7 @@ static struct unacked *list_of(struct js_consumer *jc)
 
 /* ---- deliveries and acks ---- */
 
-/* Behind a link, a worker is known by its inbox, whose last token may name a pull request. */
-static uint64_t key_of_inbox(struct text inbox)
-{
-    const char *first = memchr(inbox.at, '.', inbox.bytes);
-    const char *last = memrchr(inbox.at, '.', inbox.bytes);
-    if (first != last) inbox.bytes = (size_t)(last - inbox.at);
-    return router_sub_key(0, inbox);
-}
-
-void ack_extend_sent(struct js_consumer *jc,
-                     const struct state_item *item,
-                     struct worker to,
-                     struct text subject)
+void ack_extend_sent(struct js_consumer *jc, const struct state_item *item, struct worker to)
 {
     const struct consumer *c = jc->consumer;
     if (to.rank == WORKER_NONE || !takes_acks(c)) return;
@@ -138,7 +126,7 @@ void ack_extend_sent(struct js_consumer *jc,
     bool direct = to.sender != NULL && to.sender->kind == SENDER_CLIENT;
     bool for_loss = (direct || to.disputed) && consumer_redelivers_on_loss(c);
     if (!for_loss && !to.limited && !extends(c)) return;
-    if (to.key == 0 && to.rank != WORKER_MEMBER) to.key = key_of_inbox(subject);
+    if (!jc->push && to.key != 0) to.key = PULLS_KEY;
     unacked_add(list_of(jc), &to, item->sseq, item->cseq);
 }
 
@@ -162,9 +150,17 @@ void ack_extend_acked(struct js_consumer *jc,
     const struct unacked_stray stray = {.from = from,
                                         .cseq = ack->cseq,
                                         .current = current,
-                                        .holder = p.holder,
+                                        .in_progress = in_progress,
                                         .delivered_cseq = c->delivered.cseq};
     unacked_stray(list, &stray);
+}
+
+void ack_extend_moved(struct js_consumer *jc, struct sender *link, uint64_t cseq)
+{
+    const struct consumer *c = jc->consumer;
+    const struct unacked_stray stray = {
+        .from = link, .cseq = cseq, .current = true, .delivered_cseq = c->delivered.cseq};
+    if (takes_acks(c) && extends(c)) unacked_stray(list_of(jc), &stray);
 }
 
 void ack_extend_held(struct js_consumer *jc)

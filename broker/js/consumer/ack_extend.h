@@ -13,16 +13,16 @@
 
 /* Returns the value of worker_search.wanted for the consumer's deliveries. */
 bool ack_extend_wants_worker(const struct consumer *c);
-/* Notes a message that was sent to a worker on `subject`. */
-void ack_extend_sent(struct js_consumer *jc,
-                     const struct state_item *item,
-                     struct worker to,
-                     struct text subject);
+/* Notes a message that was sent to a worker. */
+void ack_extend_sent(struct js_consumer *jc, const struct state_item *item, struct worker to);
 /* Notes an ack of any kind. */
 void ack_extend_acked(struct js_consumer *jc,
                       const struct ack_subject *ack,
                       struct sender *from,
                       bool in_progress);
+/* Notes that a front which has this pending delivery has opened a link to this node. The front's
+ * workers may be in the middle of a message, so that counts as their progress. */
+void ack_extend_moved(struct js_consumer *jc, struct sender *link, uint64_t cseq);
 /* Notes that a committed delivery waits for room at its receiver. */
 void ack_extend_held(struct js_consumer *jc);
 /* Takes the payload of another server's report (core/unacked/slow_report.h). */

@@ -103,7 +103,7 @@ bool deliver_send(struct js_consumer *jc,
     size_t receivers = bare || pin.bytes != 0 ? deliver_more_headers(e, &out, bare, pin)
                                               : router_publish(e->o.router, &out);
     if (receivers == 0 || worker_only_watched(&search)) return false;
-    ack_extend_sent(jc, it, search.best, to->subject);
+    ack_extend_sent(jc, it, search.best);
     return true;
 }
 

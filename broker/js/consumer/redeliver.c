@@ -23,6 +23,7 @@
 /* A consumer without acks counts a message as sent when the sending node stays silent this long. */
 #define UNCONFIRMED_NS (30 * (int64_t)NS_PER_S)
 #define TAKEOVER_NS (2 * NS_PER_S)
+#define STALL_NS (2 * JS_TICK_NS) /* Between two ticks. */
 #define TAKEOVER_NAK_NS (100 * NS_PER_MS) /* the last leader may have heard it, too */
 #define PAUSE_NS_PER_WORK 1000 /* Between passes, so that they take at most 1/20 of the time. */
 #define PIECE_WORK 16384       /* Pages and messages that one piece of a pass checks. */
@@ -56,6 +57,12 @@ int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pe
     return c->backoff_ns[i < c->backoff_count ? i : c->backoff_count - 1];
 }
 
+struct mono redeliver_resumed(const struct engine *e)
+{
+    struct mono now = env_mono(e->o.env);
+    return now.ns - e->ticked.ns > STALL_NS ? now : e->resumed;
+}
+
 static uint64_t redeliver_due(const struct js_consumer *jc, const struct consumer_pending *p)
 {
     const struct engine *e = jc->engine;
@@ -65,6 +72,11 @@ static uint64_t redeliver_due(const struct js_consumer *jc, const struct consume
     if (p->delay_ns >= 0) /* a NAK is the client's own wish */
         moment = since < e->leads_since.ns ? TAKEOVER_NAK_NS : 0;
     uint64_t soonest = e->leads_since.ns + moment;
+    /* After a stall, as after a takeover, the acks that keep a queue waiting are still unread. */
+    if (jc->consumer->config.extend_ack_wait && p->delay_ns < 0) {
+        uint64_t awake = redeliver_resumed(e).ns + moment;
+        if (awake > soonest) soonest = awake;
+    }
     return due > soonest ? due : soonest;
 }
 

@@ -16,5 +16,7 @@ void redeliver_delivered(struct js_consumer *jc, const struct state_item *items,
 /* Returns the ack deadline of some pending message if it is later than since_ns, else 0. Both are
  * times on this node's monotonic clock. Of a large set, the message may have been acked since. */
 uint64_t redeliver_awaited_since(const struct js_consumer *jc, uint64_t since_ns);
+/* Returns when this process last came out of a stall; 0 if it has had none. */
+struct mono redeliver_resumed(const struct engine *e);
 /* Returns the time from a delivery until the message is due again. */
 int64_t redeliver_wait(const struct consumer_config *c, const struct consumer_pending *p);

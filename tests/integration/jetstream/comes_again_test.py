@@ -90,6 +90,7 @@ def cases_of():
         watched.clients += onlookers
         for onlooker in onlookers:
             onlooker.sub(">")
+            onlooker.sub(">", "audit")
             onlooker.flush()
         return [
             Case(path, kind, path is watched, label, **config)
@@ -116,8 +117,13 @@ def hand_out(cases, count):
 
 def test_a_worker_closes_its_connection(path, cases_of):
     cases = cases_of(path.servers, setting={"metadata": ON_LOSS}, plain={})
+    for case in cases:
+        auditor = case.path.client()
+        auditor.sub(f"deliver.{case.name}", "audit")
+        auditor.flush()
     hand_out(cases, 3)
     for case in cases:
+        case.finish([case.jobs[1]] * 2)
         case.client.double_ack(case.jobs[1])
         case.client.close()
     for case in cases:
@@ -147,11 +153,10 @@ def test_a_worker_leaves_before_its_message_is_sent(path, cases_of):
 
 def test_one_message_is_slow_and_then_the_worker_hangs(path, cases_of):
     cases = cases_of(path.servers, extend={"metadata": EXTEND, "ack_wait": ACK_WAIT_S * SECOND})
-    exact = [case for case in cases if case.kind == "pull" or not path.differs("worker-behind-server")]
     hand_out(cases, 30)
     for case in cases:
         case.finish(case.jobs[:5])
-    for case in exact:
+    for case in cases:
         assert sequences([case.sub.next(WAIT_S)]) == sequences([case.jobs[5]]), case
     for case in cases:
         case.finish(case.jobs[5:20])
@@ -160,6 +165,32 @@ def test_one_message_is_slow_and_then_the_worker_hangs(path, cases_of):
         while again < unfinished:
             again |= set(sequences([case.sub.next(WAIT_S)]))
         assert again == unfinished, case
+
+
+def work_slowly(cases, jobs_of):
+    """Acknowledges a job of each case in each eighth of the ack wait."""
+    for jobs in zip(*map(jobs_of, cases), strict=True):
+        time.sleep(ACK_WAIT_S / 8)
+        for case, job in zip(cases, jobs, strict=True):
+            case.finish([job])
+    for case in cases:
+        case.wait_done()
+
+
+def test_a_worker_fetches_ahead_and_acknowledges_its_last_message_first(path, cases_of):
+    cases = cases_of(path.servers, extend={"metadata": EXTEND, "ack_wait": ACK_WAIT_S * SECOND})
+    hand_out([case for case in cases if case.kind == "push"], 21)
+    for case in (case for case in cases if case.kind == "pull"):
+        case.client = case.path.client()
+        case.publish(21)
+        for batch in range(3):
+            sub = case.client.sub(f"_INBOX.{case.name}{batch}")
+            case.client.pub(f"$JS.API.CONSUMER.MSG.NEXT.S.{case.name}", json.dumps({"batch": 7}), sub.subject)
+            case.jobs += sub.take(7, WAIT_S)
+    for case in cases:
+        case.finish(case.jobs[20:])
+    work_slowly(cases, lambda case: case.jobs[:20])
+    assert [case.deliveries() for case in cases] == [21] * len(cases)
 
 
 def test_a_rate_limit_delays_the_acks(path, cases_of):
@@ -243,3 +274,71 @@ def test_a_delivery_is_lost_on_the_way_to_a_front(env):
             again = ack_info(case.sub.next(WAIT_S))
             assert (again["delivered"], again["stream_seq"] in sequences(case.jobs)) == (1, False), case
         assert onlookers
+
+
+@contextlib.contextmanager
+def behind_a_front(env, nodes, **config):
+    """Yields a hub, its front, and a push group whose workers use the front."""
+    env.only_gannet()
+    with contextlib.closing(fronts.Hub(env, nodes)) as hub:
+        hub.nodes.start().wait_jetstream()
+        front = hub.front()
+        fronts.wait_served(front)
+        path = type("Path", (), {"owner": front.client, "client": front.client})
+        make(path.owner())
+        yield hub, front, Case(path, "push", False, "front", **config)
+
+
+def test_a_queue_outlives_two_restarts_of_its_front(env):
+    with behind_a_front(env, 1, metadata=EXTEND, ack_wait=2 * ACK_WAIT_S * SECOND) as (_, front, case):
+        queue = []
+        for count in (40, 5):
+            hand_out([case], count)
+            queue += case.jobs
+            case.client.double_ack(queue.pop(0))
+            front.stop()
+            fronts.wait_served(front.start())
+            case.owner = front.client()
+        case.join()
+        work_slowly([case], lambda _: queue)
+        assert case.deliveries() == 45
+
+
+def test_a_front_changes_nodes_while_one_message_is_slow(env):
+    with behind_a_front(env, 3, metadata=EXTEND, ack_wait=3 * ACK_WAIT_S * SECOND) as (hub, front, case):
+        hand_out([case], 20)
+        case.client.double_ack(case.jobs[0])
+        next(node for node in hub.nodes if node.name == fronts.wait_served(front)).stop()
+        assert sequences([case.sub.next(3 * WAIT_S)]) == sequences(case.jobs[1:2])
+        assert case.sub.none(ACK_WAIT_S)
+        case.finish(case.jobs)
+        case.wait_done()
+        assert case.deliveries() == 21
+
+
+def test_the_hub_stalls_for_longer_than_the_ack_wait(env):
+    with behind_a_front(env, 1, metadata=EXTEND, ack_wait=ACK_WAIT_S * SECOND) as (hub, _, case):
+        hand_out([case], 10)
+        hub.nodes[0].send_signal(signal.SIGSTOP)
+        case.finish(case.jobs[:5])
+        time.sleep(2 * ACK_WAIT_S)
+        hub.nodes[0].send_signal(signal.SIGCONT)
+        work_slowly([case], lambda case: case.jobs[5:])
+        assert case.deliveries() == 10
+
+
+def test_watchers_do_not_push_a_worker_out_of_a_fronts_list(env):
+    with behind_a_front(env, 1, metadata=ON_LOSS) as (_, _, case):
+        hand_out([case], 1)
+        watcher = case.path.client()
+        sub = watcher.sub("watch")
+        config = {"deliver_subject": "watch", "ack_policy": "none", "mem_storage": True, "num_replicas": 1}
+        for number in range(8200):  # A front lists 8,192 consumers of an account.
+            watcher.pub(f"$JS.API.CONSUMER.CREATE.S.w{number}", json.dumps({"stream_name": "S", "config": config}), "r")
+            if number % 100 == 99:
+                sub.take(100, WAIT_S)
+                for done in range(number - 99, number + 1):
+                    watcher.pub(f"$JS.API.CONSUMER.DELETE.S.w{done}", "", "r")
+        case.client.close()
+        case.join()
+        assert sequences([case.sub.next(WAIT_S)]) == sequences(case.jobs)

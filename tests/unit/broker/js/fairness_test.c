@@ -22,7 +22,10 @@ static void on_pause(struct sender *from, bool paused)
 }
 
 static const struct sender_ops client_ops = {.pause = on_pause, .logged = on_logged};
-static struct sender client = {.ops = &client_ops, .refs = 1, .login = &client};
+static struct sender client = {.ops = &client_ops,
+                               .refs = 1,
+                               .login = &client,
+                               .workers = {{&client.workers.head, &client.workers.head}}};
 
 static bool count_delivery(struct sub *s, const struct message *m)
 {

@@ -52,7 +52,7 @@ struct world {
 };
 static struct world *world;
 /* A client with all rights, whose connection has closed. */
-static struct sender world_sender = {.refs = 1, .login = &world_sender};
+static struct sender world_sender = {.refs = 1, .login = &world_sender, .workers = {{&world_sender.workers.head, &world_sender.workers.head}}};
 
 struct writer *propose_open(struct group *g, size_t bytes_max)
 {

@@ -136,7 +136,10 @@ static void on_logged(struct sender *from, size_t bytes, uint64_t window, bool i
 }
 
 static const struct sender_ops client_ops = {.logged = on_logged};
-static struct sender client = {.ops = &client_ops, .refs = 1, .login = &client};
+static struct sender client = {.ops = &client_ops,
+                               .refs = 1,
+                               .login = &client,
+                               .workers = {{&client.workers.head, &client.workers.head}}};
 
 static void ack_every(unsigned step)
 {

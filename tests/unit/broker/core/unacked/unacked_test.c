@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -90,10 +91,10 @@ static struct unacked_look look(bool extends)
 }
 
 /* Returns the first of the deliveries 1 to 20 that waits, or 0. */
-static uint64_t first_waiting(uint64_t holder)
+static uint64_t first_waiting(void)
 {
     for (uint64_t cseq = 1; cseq <= 20; cseq++) {
-        if (unacked_waits(t.list, cseq, holder)) return cseq;
+        if (unacked_waits(t.list, cseq)) return cseq;
     }
     return 0;
 }
@@ -104,24 +105,36 @@ static struct {
     struct {
         size_t worker;
         bool open; /* It is not acknowledged, and its sender lives. */
-        bool had_turn;
     } at[DELIVERIES + 1];
     uint64_t count;
     uint64_t acked[WORKERS];
-    unsigned quiet_looks[WORKERS];
+    uint64_t turn[WORKERS];
+    uint64_t looks;
+    uint64_t heard[WORKERS][DELIVERIES + 1]; /* The last look that counts an ack of the delivery. */
 } model;
 
-static uint64_t model_oldest(size_t worker)
+static uint64_t model_open_from(size_t worker, uint64_t from)
 {
-    for (uint64_t cseq = model.acked[worker] + 1; cseq <= model.count; cseq++) {
+    for (uint64_t cseq = from; cseq <= model.count; cseq++) {
         if (model.at[cseq].worker == worker && model.at[cseq].open) return cseq;
     }
     return 0;
 }
 
+static uint64_t model_oldest(size_t worker)
+{
+    return model_open_from(worker, model.acked[worker] + 1);
+}
+
+static void model_heard(size_t worker, uint64_t cseq)
+{
+    model.heard[worker][cseq] = model.looks + 1 + UNACKED_LOOKS_PER_WAIT;
+}
+
+/* Each worker keeps its first delivery open, so that the list never drops an idle worker. */
 static void model_deliver(size_t worker)
 {
-    if (model_oldest(worker) == 0) model.quiet_looks[worker] = 0;
+    if (model_oldest(worker) == 0) model_heard(worker, model.count + 1);
     model.count++;
     model.at[model.count].worker = worker;
     model.at[model.count].open = true;
@@ -131,26 +144,30 @@ static void model_deliver(size_t worker)
 static void model_ack(uint64_t cseq)
 {
     size_t worker = model.at[cseq].worker;
-    if (cseq == 0 || !model.at[cseq].open) return;
+    if (cseq == 0 || !model.at[cseq].open || cseq == model_open_from(worker, 1)) return;
     assert_true(unacked_acked(t.list, t.senders[worker], cseq, false));
     model.at[cseq].open = false;
-    model.quiet_looks[worker] = 0;
+    model_heard(worker, cseq);
     if (cseq > model.acked[worker]) model.acked[worker] = cseq;
 }
 
 static void model_look(void)
 {
     const struct unacked_look found = look(true);
+    model.looks++;
     for (size_t worker = 0; worker < WORKERS; worker++) {
-        bool alive = model.quiet_looks[worker]++ <= UNACKED_LOOKS_PER_WAIT;
-        uint64_t oldest = model_oldest(worker);
+        uint64_t lowest = 1;
+        while (lowest <= model.count && model.heard[worker][lowest] < model.looks)
+            lowest++;
+        bool alive = lowest <= model.count;
         for (uint64_t cseq = 1; cseq <= model.count; cseq++) {
             if (model.at[cseq].worker != worker || !model.at[cseq].open) continue;
-            bool waits = alive && !model.at[cseq].had_turn;
-            assert_int_equal(unacked_waits(t.list, cseq, 0), waits);
+            bool waits = alive && cseq > model.turn[worker];
+            assert_int_equal(unacked_waits(t.list, cseq), waits);
             assert_true(!waits || (found.first <= 1000 + cseq && 1000 + cseq <= found.last));
-            model.at[cseq].had_turn |= alive && (oldest == 0 || cseq <= oldest);
         }
+        uint64_t turn = model_open_from(worker, lowest);
+        if (alive) model.turn[worker] = turn != 0 ? turn : model.count;
     }
 }
 
@@ -172,6 +189,8 @@ static void model_close(size_t worker)
     writer_free(&w);
     sender_close(t.senders[worker]);
     t.senders[worker] = new_sender();
+    model.turn[worker] = 0;
+    memset(model.heard[worker], 0, sizeof model.heard[worker]);
 }
 
 static void the_list_agrees_with_a_plain_array(void **state)
@@ -185,7 +204,9 @@ static void the_list_agrees_with_a_plain_array(void **state)
         if (draw < 450) {
             model_deliver(worker);
         } else if (draw < 900 && !hangs) {
-            model_ack(model_oldest(worker));
+            uint64_t next = model_oldest(worker);
+            model_ack(next == model_open_from(worker, 1) ? model_open_from(worker, next + 1)
+                                                         : next);
         } else if (draw < 930 && !hangs) {
             model_ack(env_random(t.env) % (model.count + 1));
         } else if (draw >= 997) {
@@ -206,29 +227,43 @@ static void a_message_in_progress_keeps_the_queue_behind_it_waiting(void **state
     for (int i = 0; i < 3 * UNACKED_LOOKS_PER_WAIT; i++) {
         assert_true(unacked_acked(t.list, t.senders[0], 1, true));
         (void)look(true);
-        assert_int_equal(first_waiting(0), 2);
+        assert_int_equal(first_waiting(), 2);
     }
 }
 
-static void workers_behind_a_link_wait_for_the_slowest(void **state)
+static void an_early_ack_leaves_the_queue_waiting(void **state)
 {
     (void)state;
-    const struct worker link = {.sender = t.senders[0], .rank = WORKER_MEMBER};
-    for (uint64_t cseq = 1; cseq <= 20; cseq++)
-        unacked_add(t.list, &link, cseq, cseq);
-    for (int i = 0; i <= UNACKED_LOOKS_PER_WAIT; i++)
+    deliver(0, 1, 20);
+    assert_true(unacked_acked(t.list, t.senders[0], 20, false));
+    for (uint64_t cseq = 1; cseq < 18; cseq++) {
+        assert_true(unacked_acked(t.list, t.senders[0], cseq, false));
         (void)look(true);
-    assert_true(unacked_acked(t.list, t.senders[0], 3, false));
-    for (uint64_t i = 0; i <= UNACKED_LOOKS_PER_WAIT; i++) {
-        assert_true(unacked_acked(t.list, t.senders[0], 10 + i, false));
         (void)look(true);
-        assert_int_equal(first_waiting(0), 4);
+        assert_true(!unacked_waits(t.list, cseq + 1) && unacked_waits(t.list, cseq + 2));
     }
-    (void)look(true);
-    assert_int_equal(first_waiting(0), 12);
 }
 
-static void a_stray_stands_for_its_holder_and_its_sender(void **state)
+static void a_second_ack_settles_nothing(void **state)
+{
+    (void)state;
+    struct writer w = {0};
+    deliver(0, 1, 300);
+    for (uint64_t i = 0; i < 600; i++) {
+        uint64_t cseq = 1 + i * 7 % 300;
+        if (cseq != 1 && cseq != 200) (void)unacked_acked(t.list, t.senders[0], cseq, false);
+    }
+    unacked_write_runs(t.senders[0], &w, SIZE_MAX);
+    assert_int_not_equal(w.bytes, 0);
+    assert_true(unacked_acked(t.list, t.senders[0], 200, false));
+    assert_true(unacked_acked(t.list, t.senders[0], 1, false));
+    w.bytes = 0;
+    unacked_write_runs(t.senders[0], &w, SIZE_MAX);
+    assert_int_equal(w.bytes, 0);
+    writer_free(&w);
+}
+
+static void a_stray_stands_for_its_sender_and_for_unlisted_deliveries(void **state)
 {
     (void)state;
     deliver(0, 11, 12);
@@ -236,11 +271,12 @@ static void a_stray_stands_for_its_holder_and_its_sender(void **state)
     for (int i = 0; i <= UNACKED_LOOKS_PER_WAIT; i++)
         (void)look(true);
     assert_false(unacked_acked(t.list, t.senders[0], 3, false));
-    unacked_stray(t.list, &(struct unacked_stray){t.senders[0], 3, true, 99, 14});
+    unacked_stray(t.list, &(struct unacked_stray){t.senders[0], 3, true, false, 15});
+    unacked_stray(t.list, &(struct unacked_stray){t.senders[0], 4, true, true, 16});
     (void)look(true);
-    assert_int_equal(first_waiting(99), 4);
-    assert_int_equal(first_waiting(98), 11);
-    assert_false(unacked_waits(t.list, 14, 99));
+    assert_int_equal(first_waiting(), 4);
+    assert_true(unacked_waits(t.list, 11) && unacked_waits(t.list, 15));
+    assert_false(unacked_waits(t.list, 14) || unacked_waits(t.list, 16));
 }
 
 static void a_disputed_delivery_is_nobodys_loss(void **state)
@@ -282,10 +318,10 @@ static void a_slowed_workers_report_makes_its_deliveries_wait(void **state)
     assert_true(step_env_fire(t.env));
     unacked_reported(t.list, writer_all(&t.report));
     (void)look(false);
-    assert_int_equal(first_waiting(0), 6);
-    assert_false(unacked_waits(t.list, 9, 0));
+    assert_int_equal(first_waiting(), 6);
+    assert_false(unacked_waits(t.list, 9));
     (void)look(false);
-    assert_int_equal(first_waiting(0), 0);
+    assert_int_equal(first_waiting(), 0);
 }
 
 static void a_watcher_and_its_successors_take_bounded_memory(void **state)
@@ -322,8 +358,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_list_agrees_with_a_plain_array),
         TEST(a_message_in_progress_keeps_the_queue_behind_it_waiting),
-        TEST(workers_behind_a_link_wait_for_the_slowest),
-        TEST(a_stray_stands_for_its_holder_and_its_sender),
+        TEST(an_early_ack_leaves_the_queue_waiting),
+        TEST(a_second_ack_settles_nothing),
+        TEST(a_stray_stands_for_its_sender_and_for_unlisted_deliveries),
         TEST(a_disputed_delivery_is_nobodys_loss),
         TEST(a_slowed_workers_report_makes_its_deliveries_wait),
         TEST(a_watcher_and_its_successors_take_bounded_memory),
