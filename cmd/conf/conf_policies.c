@@ -11,6 +11,8 @@
 #include "store/state/config/policy.h"
 
 #define KEY_SHOWN_BYTES 100
+#define STREAM_BYTES_LIKELY 10000
+#define MESSAGE_BYTES_LIKELY 100
 
 /* No rule of a profile may delete an event or a live value. */
 /* clang-format off */
@@ -40,42 +42,46 @@ struct rules {
 
 /* ---- settings ---- */
 
-/* Refuses days, and a bare number: taken as seconds, a `720` meant as hours would delete data. */
+/* Refuses a bare number: taken as seconds, a `720` meant as hours would delete data. */
 static bool check_unit(struct conf *c, const struct conf_node *n)
 {
     char *unit = NULL;
     double number = strtod(n->text, &unit);
     if (unit == n->text || number == 0) return true;
-    if (number > 0 && conf_text_among(unit, "d")) {
-        conf_value_error(c, n,
-                         "policies: %s must be a duration, and days are no unit; write %.10gh",
-                         n->key, number * 24);
-        return false;
-    }
     if (*unit != '\0' && n->kind != CONF_INT) return true;
     conf_value_error(c, n, "policies: %s must be a duration with a unit, such as 720h or 30s",
                      n->key);
     return false;
 }
 
-/* Returns the value as policy.c reads it, which knows no bare seconds and no units of size. A value
- * that can't be converted stays as it is, and policy.c says what is wrong with it. */
+/* A size this small has probably lost its unit. Releases have accepted it, so it is no error. */
+static void check_size(struct conf *c, const struct conf_node *n, int64_t bytes)
+{
+    int64_t least = strcmp(n->key, "max_bytes") == 0 ? STREAM_BYTES_LIKELY : MESSAGE_BYTES_LIKELY;
+    if (bytes <= 0 || bytes >= least || strpbrk(n->text, "kKmMgG") != NULL) return;
+    conf_value_warn(c, n, "policies: %s is only %" PRId64 " bytes; add a unit, as in %" PRId64 "MB",
+                    n->key, bytes, bytes);
+}
+
+/* Returns the value as policy.c reads it, which knows no days, no bare seconds and no units of
+ * size. A value that can't be converted stays as it is, and policy.c says what is wrong with it. */
 static const char *value_text(struct conf *c, const struct conf_node *n, enum setting_kind kind)
 {
     int64_t number = 0;
     char duration[DURATION_BYTES];
-    bool timed = kind == SETTING_DURATION || kind == SETTING_TIMEOUT;
     if (n->text[0] == '\0' || kind == SETTING_SUBJECT) return n->text;
     if (n->kind == CONF_BOOL) return n->number != 0 ? "true" : "false";
-    if (kind == SETTING_FLAG || (timed && duration_parse(text_of(n->text), &number)))
-        return n->text;
-    if (timed && !check_unit(c, n)) return NULL;
-    if (timed && conf_value_ns(c, n, &number))
-        return arena_string(&c->arena, text_of(duration_format(number, duration)));
-    if (kind == SETTING_BYTES ? conf_value_size(c, n, &number)
-                              : !timed && conf_value_i64(c, n, &number))
-        return arena_print(&c->arena, "%" PRId64, number);
-    return NULL;
+    if (kind == SETTING_FLAG) return n->text;
+    if (kind == SETTING_DURATION || kind == SETTING_TIMEOUT) {
+        bool plain = duration_parse(text_of(n->text), &number);
+        if (plain && n->text[0] == '+') return n->text;
+        if ((!plain && !check_unit(c, n)) || !conf_value_ns(c, n, &number)) return NULL;
+        return plain ? n->text
+                     : arena_string(&c->arena, text_of(duration_format(number, duration)));
+    }
+    if (!(kind == SETTING_BYTES ? conf_value_size : conf_value_i64)(c, n, &number)) return NULL;
+    if (kind == SETTING_BYTES) check_size(c, n, number);
+    return arena_print(&c->arena, "%" PRId64, number);
 }
 
 static void read_setting(struct conf *c, const struct conf_node *n, struct policy_rule *rule)

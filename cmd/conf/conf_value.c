@@ -2,6 +2,7 @@
  * config never makes the loader recurse. */
 #include "cmd/conf/conf_value.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +14,9 @@
 #include "store/base/duration.h"
 
 #define SECRET_KEY_CHARS_MIN 16 /* A seed that was cut short is still a secret. */
+
+#define DIGITS "0123456789"
+#define DAY_MS 86400000
 
 #define ERRORS_MAX 20     /* shown; the rest would only be noise */
 #define WARNINGS_MAX 1000 /* More than a config has that sets every key without effect. */
@@ -87,9 +91,14 @@ void conf_value_unknown(struct conf *c, const char *section, const struct conf_n
                          (int)near.bytes, near.at);
 }
 
+static const char *key_of(const struct conf_node *n)
+{
+    return n->key == NULL ? "value" : n->key;
+}
+
 static bool wrong_kind(struct conf *c, const struct conf_node *n, const char *expected)
 {
-    conf_value_error(c, n, "%s: expected %s, but got %s", n->key == NULL ? "value" : n->key,
+    conf_value_error(c, n, "%s: expected %s, but got %s", key_of(n),
                      expected, kind_texts[n->kind]);
     return false;
 }
@@ -126,11 +135,39 @@ bool conf_value_bool(struct conf *c, const struct conf_node *n, bool *out)
     return true;
 }
 
-bool conf_value_i64(struct conf *c, const struct conf_node *n, int64_t *out)
+/* Returns whether the text begins with a number such as 100.000, whose point may separate thousands. */
+static bool has_thousands(const char *text)
 {
-    struct conf_node word = unquoted(n);
-    if (word.kind != CONF_INT) return wrong_kind(c, n, "a number");
-    *out = word.number;
+    size_t whole = strspn(text, DIGITS);
+    if (whole == 0 || whole > 3 || text[0] == '0' || text[whole] != '.') return false;
+    const char *behind = text + whole + 4;
+    if (strspn(text + whole + 1, DIGITS) != 3) return false;
+    return !((*behind == 'e' || *behind == 'E') && strspn(behind + 1, "+-" DIGITS) != 0);
+}
+
+/* Warns about the spellings that a release has accepted, and refuses the others. */
+static bool check_point(struct conf *c, const struct conf_node *n, bool released)
+{
+    if (!has_thousands(n->text)) return true;
+    (released ? conf_value_warn : conf_value_error)(
+        c, n, "%s: the point in %.40s %s; write the number without a point", key_of(n), n->text,
+        released ? "is read as a decimal point, not as a separator of thousands"
+                 : "may be a decimal point or separate thousands");
+    return released;
+}
+
+/* Splits 1.5GB into 1.5 and a node for 1GB. Returns false if the text has another form. */
+static bool
+split_fraction(struct conf *c, const struct conf_node *n, double *times, struct conf_node *one)
+{
+    size_t whole = n->kind == CONF_STRING ? strspn(n->text, DIGITS) : 0;
+    if (whole == 0 || n->text[whole] != '.') return false;
+    size_t fraction = strspn(n->text + whole + 1, DIGITS);
+    const char *unit = n->text + whole + 1 + fraction;
+    if (fraction == 0 || *unit == '\0' || strpbrk(unit, "." DIGITS) != NULL) return false;
+    *times = strtod(n->text, NULL);
+    *one = *n;
+    one->text = arena_print(&c->arena, "1%s", unit);
     return true;
 }
 
@@ -147,16 +184,69 @@ static bool quoted_size(const char *text, int64_t *out)
     return !__builtin_mul_overflow(value, INT64_C(1) << (10 * (at - letters + 1)), out);
 }
 
+static bool whole_number(const struct conf_node *n, bool size, int64_t *out)
+{
+    if (size && n->quoted && quoted_size(n->text, out)) return true;
+    struct conf_node word = unquoted(n);
+    if (word.kind == CONF_INT) *out = word.number;
+    return word.kind == CONF_INT;
+}
+
+static bool read_number(struct conf *c, const struct conf_node *n, bool size, int64_t *out)
+{
+    struct conf_node one;
+    double times = 0;
+    int64_t unit = 0;
+    if (whole_number(n, size, out)) return check_point(c, n, true);
+    if (!split_fraction(c, n, &times, &one) || !whole_number(&one, size, &unit))
+        return wrong_kind(c, n, "a number");
+    double value = times * (double)unit;
+    if (!(value >= 1 && value < 9.2e18)) return wrong_kind(c, n, "a number");
+    *out = (int64_t)(value + 0.5);
+    return check_point(c, n, false);
+}
+
+bool conf_value_i64(struct conf *c, const struct conf_node *n, int64_t *out)
+{
+    return read_number(c, n, false, out);
+}
+
 bool conf_value_size(struct conf *c, const struct conf_node *n, int64_t *out)
 {
-    return (n->quoted && quoted_size(n->text, out)) || conf_value_i64(c, n, out);
+    return read_number(c, n, true, out);
+}
+
+/* Takes a number with this unit from the start of the text. Returns its days, or 0 without one. */
+static double take_days(const char **text, char unit, double days)
+{
+    char *end = NULL;
+    size_t bytes = strspn(*text, "." DIGITS);
+    double number = strtod(*text, &end);
+    if (bytes == 0 || end != *text + bytes || *end != unit) return 0;
+    *text = end + 1;
+    return number * days;
+}
+
+/* Reads 2w, 30d or 1d12h. Go has no such units, and duration.h must keep to Go's. */
+static bool long_duration(const char *text, int64_t *ns)
+{
+    const char *rest = text;
+    int64_t more_ns = 0;
+    double days = take_days(&rest, 'w', 7);
+    days += take_days(&rest, 'd', 1);
+    if (rest == text || *rest == '-' || *rest == '+') return false;
+    if (*rest != '\0' && (strcmp(rest, "0") == 0 || !duration_parse(text_of(rest), &more_ns)))
+        return false;
+    double ms = days * DAY_MS;
+    if (!(ms < 9.2e12) || (days > 0 && ms < 1)) return false;
+    return !__builtin_add_overflow((int64_t)(ms + 0.5) * (int64_t)NS_PER_MS, more_ns, ns);
 }
 
 bool conf_value_duration(const char *text, int64_t *ns)
 {
     char *unit = NULL;
     if (((*text < '0' || *text > '9') && *text != '.') || strcmp(text, "0") == 0) return false;
-    if (duration_parse(text_of(text), ns)) return true;
+    if (duration_parse(text_of(text), ns) || long_duration(text, ns)) return true;
     /* Unlike Go, a config file may give the number with an exponent: "1e3ms". */
     double value = strtod(text, &unit);
     value *= (double)duration_unit(text_of(unit));
@@ -172,19 +262,22 @@ bool conf_value_ns(struct conf *c, const struct conf_node *n, int64_t *out)
     /* By its text: a bare 2m is two minutes, not two million seconds. */
     if (scalar && conf_value_duration(n->text + minus, out)) {
         if (minus) *out = -*out;
-        return true;
+        return check_point(c, n, strpbrk(n->text, "dw") == NULL);
     }
     struct conf_node word = unquoted(n);
     if (word.kind == CONF_STRING) {
         conf_value_error(c, n, "%s: \"%.40s\" is no duration; write it like \"2s\", \"5m\" or \"24h\"",
-                         n->key == NULL ? "value" : n->key, n->text);
+                         key_of(n), n->text);
         return false;
     }
     double seconds = word.kind == CONF_INT ? (double)word.number : word.real;
     if ((word.kind != CONF_INT && word.kind != CONF_FLOAT) || !(seconds > -9e9 && seconds < 9e9))
         return wrong_kind(c, n, "a duration like \"2s\"");
     *out = (int64_t)(seconds * 1e9);
-    return true;
+    if (seconds != 0 && isalpha((unsigned char)n->text[strlen(n->text) - 1]))
+        conf_value_warn(c, n, "%s: %.40s is read as %.0f seconds; the units of time are s, m, h, d and w",
+                        key_of(n), n->text, seconds);
+    return check_point(c, n, true);
 }
 
 bool conf_value_texts(struct conf *c, const struct conf_node *n, struct conf_texts *out)

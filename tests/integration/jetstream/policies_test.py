@@ -261,7 +261,9 @@ def test_a_backup_has_the_clients_config_and_a_restore_obeys_the_policies(env):
     [
         ("{ stream: S, set { max_mgs: 1 } }", "max_mgs is unknown; the keys are max_age"),
         ("{ stream: S, set { storage: memory } }", "storage is unknown"),
-        ("{ stream: S, set { max_age: 30d } }", "days are no unit; write 720h"),
+        ("{ stream: S, set { max_age: 1y } }", "is no duration"),
+        ("{ stream: S, set { max_age: 1.000d } }", "may be a decimal point or separate thousands"),
+        ("{ stream: S, set { max_bytes: 1.500GB } }", "may be a decimal point or separate thousands"),
         ("{ stream: S, set { max_age: 720 } }", "max_age must be a duration with a unit"),
         ('{ stream: S, set { max_age: "720" } }', "with a unit"),
         ("{ stream: S, set { max_age: 1k } }", "with a unit"),
@@ -286,6 +288,43 @@ def test_a_bad_rule_is_refused_with_its_line(env, rule, said):
     env.only_gannet()
     status, output = configured.check(env, f"policies: [\n{{ stream: T, set {{ max_msgs: 1 }} }}\n{rule}\n]")
     assert status != 0 and "check.conf:3:" in output and said in output, output
+
+
+@pytest.mark.parametrize(
+    ("setting", "said"),
+    [
+        ("max_msgs: 100.000", "is read as a decimal point"),
+        ('max_msgs_per_subject: "1.000"', "is read as a decimal point"),
+        ("max_age: 1.000h", "is read as a decimal point"),
+        ('max_age: "1M"', "is read as 1000000 seconds"),
+        ("max_bytes: 10", "is only 10 bytes"),
+        ("max_msg_size: 8", "is only 8 bytes"),
+        ("max_msgs: 1.000e+06, max_bytes: 1KB, max_msg_size: 512, max_age: 0, duplicate_window: 1.5m", None),
+    ],
+)
+def test_a_limit_that_may_be_misread_gets_a_warning(env, setting, said):
+    env.only_gannet()
+    status, output = configured.check(env, f"jetstream {{}}\npolicies: [{{ stream: S, set {{ {setting} }} }}]")
+    assert status == 0, output
+    assert said in output if said else "warning:" not in output, output
+
+
+def test_days_weeks_and_fractions_of_a_size(env):
+    env.only_gannet()
+    limits = 'max_age: 2w, duplicate_window: "1d12h", max_bytes: 1.5GB, max_msg_size: "0.5M", max_msgs: 2.5k'
+    node = env.server(start=False)
+    node.configure(f"jetstream {{ store_dir: STORE }}\npolicies: [{{ stream: S, set {{ {limits} }} }}]").start()
+    node.wait_log("Policies in effect")
+    make(node.client())
+    shown = {key: each["value"] for key, each in node.json("/policyz")["assets"][0]["policy"].items()}
+    hour = 3600 * 10**9
+    assert shown == {
+        "max_age": 336 * hour,
+        "duplicate_window": 36 * hour,
+        "max_bytes": 3 << 29,
+        "max_msg_size": 1 << 19,
+        "max_msgs": 2500,
+    }
 
 
 def test_too_many_rules_and_an_unknown_profile_are_refused(env):
