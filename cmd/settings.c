@@ -51,6 +51,56 @@ static bool is_service_link(const char *entry, struct text name)
     return strstr(entry, "_PORT=tcp://") != NULL || strstr(entry, "_PORT=udp://") != NULL;
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): a tree has at most CONF_TREE_DEPTH_MAX levels. */
+static bool uses_variable(const struct conf_node *n, struct text name)
+{
+    if (n == NULL) return false;
+    if (n->variable != NULL && text_equal(text_of(n->variable), name)) return true;
+    if (n->file != NULL && n->file[0] == '$' && text_equal(text_of(n->file + 1), name)) return true;
+    for (const struct conf_node *m = n->first; m != NULL; m = m->next) {
+        if (uses_variable(m, name)) return true;
+    }
+    return false;
+}
+
+/* Warns if one of the two values that a variable and the file give for a key is lost. */
+static void warn_if_overridden(struct conf *c, const struct conf_origin *by_variable)
+{
+    const struct conf_node *variable = by_variable->node;
+    bool later = true;
+    for (const struct conf_origin *o = c->origins; o != NULL; o = o->earlier) {
+        later = later && o != by_variable;
+        if (o->key != by_variable->key || o->node->line == 0) continue;
+        if (text_same_string(o->node->text, variable->text)) return;
+        if (later) {
+            conf_value_warn(c, o->node, "the variable %s has no effect: this key overrides it",
+                            variable->file);
+        } else {
+            conf_value_warn(c, o->node, "%s has no effect: the variable %s overrides it",
+                            o->node->key, variable->file);
+        }
+        return;
+    }
+}
+
+/* Checks a variable of `gannet server` beside a config file or flags. */
+static void warn_if_unused(struct conf *c, struct text name)
+{
+    const char *variable = arena_string(&c->arena, name);
+    if (variable_without_comment(&c->arena, variable_value(variable)) == NULL ||
+        uses_variable(c->tree.root, name))
+        return;
+    for (const struct conf_origin *o = c->origins; o != NULL; o = o->earlier) {
+        if (o->node->line != 0 || strcmp(o->node->file, variable) != 0) continue;
+        warn_if_overridden(c, o);
+        return;
+    }
+    conf_value_warn(c, NULL,
+                    "the variable %s has no effect on this node: only `gannet server` reads it, "
+                    "or a config file that names $%s",
+                    variable, variable);
+}
+
 /* `entry` is NAME=value. A config file may use any variable, so without `server` only near misses
  * are reported. */
 static void warn_if_unknown(struct conf *c, const struct ocis *ocis, const char *entry)
@@ -61,8 +111,9 @@ static void warn_if_unknown(struct conf *c, const struct ocis *ocis, const char 
     if (!ours || tool_options_reads(name) || (ocis != NULL && ocis_settings_reads(ocis, name)))
         return;
     struct text meant = nearest_variable(name);
-    if (text_equal(meant, name)) return;
-    if (meant.bytes != 0) {
+    if (text_equal(meant, name)) {
+        if (ocis == NULL) warn_if_unused(c, name);
+    } else if (meant.bytes != 0) {
         conf_value_warn(c, NULL, "the variable %.*s has no effect; did you mean %.*s?",
                         (int)name.bytes, name.at, (int)meant.bytes, meant.at);
     } else if (ocis != NULL && entry[name.bytes] != 0 && entry[name.bytes + 1] != 0 &&

@@ -348,6 +348,17 @@ static void check_store_dir(struct conf *c, const char *dir)
         conf_value_error(c, NULL, "store_dir: a path may have %d characters", STORE_DIR_BYTES_MAX);
 }
 
+/* Warns where two keys name one thing differently. */
+static void check_rivals(struct conf *c)
+{
+    const char *dir = c->jetstream.store_dir;
+    if (dir != NULL && c->store_dir != NULL && strcmp(dir, c->store_dir) != 0)
+        conf_value_warn(c, NULL, "store_dir has no effect: jetstream.store_dir overrides it");
+    if (c->http.host != NULL && c->https.host != NULL && strcmp(c->http.host, c->https.host) != 0)
+        conf_value_warn(c, NULL, "the host in https has no effect: both monitoring ports use %s",
+                        c->http.host);
+}
+
 int conf_finish(struct conf *c)
 {
     if (c->listen.port == 0) c->listen.port = PORT_DEFAULT;
@@ -371,6 +382,7 @@ int conf_finish(struct conf *c)
         conf_value_warn(c, NULL, "logfile_size_limit has no effect: there is no log_file");
     check_store_dir(c, c->store_dir);
     check_store_dir(c, c->jetstream.store_dir);
+    check_rivals(c);
     conf_operator_check(c);
     finish_users(c);
     conf_logins_check(c);

@@ -50,6 +50,36 @@ static uint32_t room_connections(void)
     return (uint32_t)(others < all / 4 * 3 ? all - others : all / 4);
 }
 
+static int64_t share(uint64_t bytes)
+{
+    uint64_t part = bytes / 100 * SHARE_PERCENT;
+    return part > INT64_MAX ? INT64_MAX : (int64_t)part;
+}
+
+static int64_t memory_share(void)
+{
+    uint64_t bytes = ram_bytes();
+    return bytes == 0 ? INT64_MAX : share(bytes);
+}
+
+/* The folder may not be there yet: then of the nearest one above it that is. */
+static int64_t disk_share(struct env *env, const char *dir)
+{
+    char path[4096];
+    uint64_t total, free_bytes;
+    snprintf(path, sizeof path, "%s", dir);
+    for (;;) {
+        if (env->ops->disk_space(env, path[0] == 0 ? "/" : path, &total, &free_bytes) == 0)
+            return share(free_bytes);
+        char *slash = strrchr(path, '/');
+        if (path[0] == 0 || strcmp(path, ".") == 0) return DISK_UNKNOWN_BYTES;
+        if (slash == NULL)
+            snprintf(path, sizeof path, ".");
+        else
+            *slash = 0;
+    }
+}
+
 /* The default is a second more than the longest TLS handshake. */
 static uint64_t auth_timeout_ns(const struct conf *c)
 {
@@ -70,8 +100,12 @@ void conf_apply_limits(const struct conf *c, struct node_options *node)
     o->no_advertise = c->cluster.listen.no_advertise;
     o->tags = c->server_tags.at;
     o->tag_count = c->server_tags.count;
-    o->js_limited = true;
     o->policies = c->node.broker.policies;
+    /* A reload that removes a limit brings the default back. */
+    if (o->js_limited && o->js_storage_limits.memory_bytes >= 0) o->js_max_memory = memory_share();
+    if (o->js_limited && o->js_storage_limits.file_bytes >= 0)
+        o->js_max_file = disk_share(o->env, o->store_dir);
+    o->js_limited = true;
     o->js_storage_limits = (struct server_limits){.memory_bytes = c->jetstream.max_memory,
                                                   .file_bytes = c->jetstream.max_storage};
     /* Without a value it stays what it was at the start: a share of what is free. */
@@ -241,36 +275,6 @@ static const char *store_dir(struct conf *c)
     if (c->store_dir != NULL) return c->store_dir;
     const char *temporary = variable_value("TMPDIR");
     return arena_print(&c->arena, "%s/nats", temporary == NULL ? "/tmp" : temporary);
-}
-
-static int64_t share(uint64_t bytes)
-{
-    uint64_t part = bytes / 100 * SHARE_PERCENT;
-    return part > INT64_MAX ? INT64_MAX : (int64_t)part;
-}
-
-static int64_t memory_share(void)
-{
-    uint64_t bytes = ram_bytes();
-    return bytes == 0 ? INT64_MAX : share(bytes);
-}
-
-/* The folder may not be there yet: then of the nearest one above it that is. */
-static int64_t disk_share(struct env *env, const char *dir)
-{
-    char path[4096];
-    uint64_t total, free_bytes;
-    snprintf(path, sizeof path, "%s", dir);
-    for (;;) {
-        if (env->ops->disk_space(env, path[0] == 0 ? "/" : path, &total, &free_bytes) == 0)
-            return share(free_bytes);
-        char *slash = strrchr(path, '/');
-        if (path[0] == 0 || strcmp(path, ".") == 0) return DISK_UNKNOWN_BYTES;
-        if (slash == NULL)
-            snprintf(path, sizeof path, ".");
-        else
-            *slash = 0;
-    }
 }
 
 static uint64_t memory_budget(const struct conf_jetstream *js)

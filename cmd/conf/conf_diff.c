@@ -1,6 +1,5 @@
-/* conf_diff.c - what a reload would change. Values are compared by the table of keys; lists of
- * users, accounts and routes count as changed when their text in the file differs, which is all
- * that is needed: they are exchanged as a whole. */
+/* conf_diff.c - what a reload would change. Values are compared by the table of keys. Lists and
+ * keys with a parser of their own are exchanged as a whole, so their texts are compared. */
 #include <stdio.h>
 #include <string.h>
 
@@ -45,7 +44,7 @@ static bool fields_equal(const struct conf_key *k, const void *a, const void *b)
     case CONF_T_NODE:
         return nodes_equal(*(const struct conf_node *const *)a,
                            *(const struct conf_node *const *)b);
-    case CONF_T_LISTEN: /* host and port have keys of their own */
+    case CONF_T_LISTEN:
     case CONF_T_SECTION:
     case CONF_T_LIST:
     case CONF_T_CUSTOM:
@@ -129,6 +128,57 @@ static void differs(struct diff *d,
                      new);
 }
 
+/* Returns the value that was given last for a field, or NULL. */
+static const struct conf_node *
+given(const struct conf *c, const struct conf_key *k, const void *field, bool in_file)
+{
+    for (const struct conf_origin *o = c->origins; o != NULL; o = o->earlier) {
+        if (o->key == k && o->field == field && (!in_file || o->node->line != 0)) return o->node;
+    }
+    return NULL;
+}
+
+/* Only the monitoring ports have no key for their host. */
+static void diff_host(struct diff *d, const struct conf_key *k, const void *a, const void *b)
+{
+    const struct conf_listen *was = a, *now = b;
+    if (conf_text_among("listen", k->names) || was->port == 0 || now->port == 0) return;
+    if (text_same_string(was->host, now->host)) return;
+    const char *old = was->host != NULL ? was->host : d->was->listen.host;
+    const char *new = now->host != NULL ? now->host : d->now->listen.host;
+    if (strcmp(old, new) != 0)
+        conf_value_error(d->now, NULL, "config reload not supported for the host of %s: old=%s, new=%s",
+                         k->names, old, new);
+}
+
+/* Warns if the file has a new value that a flag or a variable still overrides. */
+static void diff_overridden(struct diff *d,
+                            const struct conf_key *k,
+                            const struct diff_section *s,
+                            const void *a,
+                            const void *b)
+{
+    const struct conf_node *last = given(d->now, k, b, false), *in_file = given(d->now, k, b, true);
+    if (in_file == NULL || in_file == last || nodes_equal(given(d->was, k, a, true), in_file))
+        return;
+    conf_value_warn(d->now, in_file, "%s has changed without effect: %s overrides it",
+                    path_of(d, s, k), last->file);
+}
+
+static void diff_key(struct diff *d, const struct conf_key *k, const struct diff_section *s)
+{
+    const void *a = conf_keys_field(k, d->was, (const char *)d->was + s->offset);
+    const void *b = conf_keys_field(k, d->now, (const char *)d->now + s->offset);
+    bool by_text = k->effect == CONF_LIVE && (k->parse != NULL || k->type == CONF_T_LIST);
+    if (k->type == CONF_T_LISTEN) diff_host(d, k, a, b);
+    if (by_text ? !nodes_equal(given(d->was, k, a, false), given(d->now, k, b, false))
+                : !fields_equal(k, a, b)) {
+        differs(d, k, s, a, b);
+    } else if (d->allowed) {
+        diff_overridden(d, k, s, a, b);
+    }
+}
+
 /* The sections that lie at fixed places of struct conf, and their keys. */
 static void diff_fields(struct diff *d)
 {
@@ -139,39 +189,16 @@ static void diff_fields(struct diff *d)
         for (size_t i = 0; i < conf_keys_count; i++) {
             const struct conf_key *k = &conf_keys[i];
             if (!conf_keys_in(k, todo[at].section) || k->effect >= CONF_ACCEPTED) continue;
-            const void *a = conf_keys_field(k, d->was, (const char *)d->was + todo[at].offset);
-            const void *b = conf_keys_field(k, d->now, (const char *)d->now + todo[at].offset);
             if (k->type == CONF_T_SECTION) {
                 CHECK(count < ARRAY_COUNT(todo));
                 struct diff_section *inner = &todo[count++];
                 inner->section = k->note;
                 inner->offset = todo[at].offset + k->offset;
                 inner->path = path_of(d, &todo[at], k);
-            } else if (!fields_equal(k, a, b)) {
-                differs(d, k, &todo[at], a, b);
+            } else {
+                diff_key(d, k, &todo[at]);
             }
         }
-    }
-}
-
-/* Lists with a shape of their own, by their text. */
-static void diff_lists(struct diff *d)
-{
-    static const char *const paths[] = {"accounts",
-                                        "authorization.users",
-                                        "authorization.token_issuers",
-                                        "authorization.default_permissions",
-                                        "cluster.routes",
-                                        "cluster.permissions",
-                                        "leafnodes.remotes"};
-    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
-        const struct conf_node *a = d->was->tree.root, *b = d->now->tree.root;
-        for (struct text rest = text_of(paths[i]); rest.at != NULL;) {
-            const char *key = arena_string(&d->now->arena, text_cut(&rest, '.'));
-            a = conf_tree_get(a, key);
-            b = conf_tree_get(b, key);
-        }
-        if (!nodes_equal(a, b)) tell(d, paths[i], false);
     }
 }
 
@@ -191,7 +218,6 @@ int conf_diff(const struct conf *was,
     d.changed = changed;
     d.ctx = ctx;
     diff_fields(&d);
-    diff_lists(&d);
     return 0;
 }
 

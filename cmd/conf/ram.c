@@ -32,17 +32,24 @@ uint64_t ram_limit(const char *mount, const char *group, const char *file)
 }
 
 /* A line is "number:controllers:path"; the second version has no controllers. */
-static uint64_t line_limit(char *line)
+uint64_t ram_group_limit(const char *mount, char *line)
 {
+    char old_mount[PATH_BYTES];
     line[strcspn(line, "\n")] = 0;
     char *controllers = strchr(line, ':');
     char *group = controllers == NULL ? NULL : strchr(controllers + 1, ':');
     if (group == NULL) return UINT64_MAX;
     *group++ = 0;
     controllers++;
-    if (controllers[0] == 0) return ram_limit("/sys/fs/cgroup", group, "memory.max");
+    if (controllers[0] == 0) {
+        /* Above memory.high the kernel stalls the process instead of killing it. */
+        uint64_t high = ram_limit(mount, group, "memory.high");
+        uint64_t max = ram_limit(mount, group, "memory.max");
+        return high < max ? high : max;
+    }
     if (strcmp(controllers, "memory") != 0) return UINT64_MAX;
-    return ram_limit("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes");
+    (void)snprintf(old_mount, sizeof old_mount, "%s/memory", mount);
+    return ram_limit(old_mount, group, "memory.limit_in_bytes");
 }
 
 uint64_t ram_bytes(void)
@@ -53,7 +60,7 @@ uint64_t ram_bytes(void)
     FILE *f = fopen("/proc/self/cgroup", "re");
     if (f == NULL) return least;
     while (fgets(line, sizeof line, f) != NULL) {
-        uint64_t bytes = line_limit(line);
+        uint64_t bytes = ram_group_limit("/sys/fs/cgroup", line);
         if (bytes < least) least = bytes;
     }
     fclose(f);

@@ -15,6 +15,7 @@ struct policy_voter {
     uint64_t reported; /* Of the policies in effect when the log last said so. */
     uint8_t level;     /* The feature level that the configuration's policies need. */
     bool repeat, in_flight;
+    bool joining; /* This node's vote does not count yet, so it votes again as a voter. */
 };
 
 void policy_vote_init(struct engine *e)
@@ -41,10 +42,28 @@ uint64_t policy_vote_digest(const struct engine *e)
     return e->policies->digest;
 }
 
+static bool is_voter(const struct engine *e)
+{
+    struct group_member members[MEMBERS_MAX];
+    size_t count = group_members(e->o.group, members, ARRAY_COUNT(members));
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id == e->o.self) return members[i].voter;
+    }
+    return false;
+}
+
+/* Returns true if this node has policies that are not in effect. */
+static bool wants_change(const struct engine *e)
+{
+    uint64_t digest = e->policies->digest;
+    return digest != 0 && digest != policies_in_effect(e->o.state)->digest;
+}
+
 static bool must_vote(const struct engine *e)
 {
     const struct policy_voter *v = e->policies;
     if (v->in_flight || e->leader == 0 || state_level(e->o.state) < v->level) return false;
+    if (v->joining && wants_change(e) && is_voter(e)) return true;
     return v->repeat || policies_vote_of(e->o.state, e->o.self) != v->digest;
 }
 
@@ -84,6 +103,7 @@ static void vote(struct engine *e)
         v->proposal = (struct proposal){.done = vote_done};
         v->in_flight = true;
         v->repeat = false;
+        v->joining = !is_voter(e);
         engine_hold(e);
         entry_put_fields(propose_open(e->o.group, c.members.bytes + c.rules.bytes + 64),
                          COMMAND_POLICIES, v->level, &c);
@@ -98,5 +118,7 @@ void policy_vote_turn(struct engine *e)
     if (e->policies->reported != set->digest)
         LOG(INF, "Policies in effect: %zu rule%s", set->count, set->count == 1 ? "" : "s");
     e->policies->reported = set->digest;
+    /* The vote may be from before a restart. */
+    if (e->leader != 0 && wants_change(e) && !is_voter(e)) e->policies->joining = true;
     if (must_vote(e)) vote(e);
 }

@@ -78,3 +78,18 @@ def test_policies_wait_until_all_nodes_are_upgraded(env, release):
     for node in nodes:
         wait_limit(node, 5)
         eventually(lambda node=node: node.messages() == 5, what="the removals")
+
+
+def test_the_policies_of_added_voters_count(env):
+    env.only_gannet()
+    nodes = servers.Cluster(env.server(name=f"n{i}", start=False) for i in (1, 2, 3))
+    first = nodes[0]
+    first.configure("jetstream { store_dir: STORE }").start().wait_jetstream()
+    make(first.client())
+    publish(first.client(), "s.a", 20)
+    first.stop()
+    for node in nodes:
+        node.configure(config(nodes, node, "" if node is first else TIGHT))
+    nodes.start().wait_jetstream()
+    wait_limit(first, 5, ["n1"])
+    eventually(lambda: first.messages() == 5, what="the removals")

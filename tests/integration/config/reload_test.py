@@ -121,3 +121,45 @@ def test_each_reason_against_a_reload_has_its_line(env):
     change(conf, "debug: false", "debug: 7x\ntrace: 8x")
     node.send_signal(signal.SIGHUP)
     servers.eventually(lambda: node.log().count("Failed to reload") == 2, 5, "two lines")
+
+
+def test_a_new_host_for_monitoring_is_refused(env):
+    conf = reloadable(env, "http: '127.0.0.1:-1'")
+    node = env.server("-c", conf, jetstream=False)
+    change(conf, "127.0.0.1", "127.0.0.2")
+    node.send_signal(signal.SIGHUP)
+    node.wait_log("not supported for the host of http: old=127.0.0.1, new=127.0.0.2")
+
+
+def test_a_changed_key_that_a_flag_overrides_is_named(env):
+    conf = reloadable(env, "client_advertise: 'a:1'")
+    node = env.server("-c", conf, "--client_advertise", "c:3", jetstream=False)
+    change(conf, "a:1", "b:2")
+    node.reload()
+    assert "client_advertise has changed without effect: --client_advertise overrides it" in node.log()
+
+
+def test_a_removed_limit_is_no_longer_shown(env):
+    env.only_gannet()
+    node = env.server(start=False)
+    node.configure("jetstream { store_dir: STORE, max_file_store: 1MB, max_memory_store: 1MB }").start()
+    node.reload("jetstream { store_dir: STORE }")
+    shown = node.json("/jsz")["config"]
+    assert min(shown["max_storage"], shown["max_memory"]) > 1 << 20
+
+
+def test_each_value_that_is_not_used_is_named(env):
+    text = "profile: ''\nmax_payload: $GANNET_MAX_PAYLOAD\nmax_feature_level: 5\nstore_dir: other\n"
+    node = env.server("-c", reloadable(env, text), start=False)
+    node.variables |= {
+        "GANNET_PROFILE": "ocis",
+        "GANNET_MAX_PAYLOAD": "2MB",
+        "GANNET_MEMORY_BUDGET": "64MB",
+        "GANNET_MAX_FEATURE_LEVEL": "6",
+    }
+    log = node.start().log()
+    assert "the variable GANNET_PROFILE has no effect: this key overrides it" in log
+    assert "the variable GANNET_MEMORY_BUDGET has no effect" in log
+    assert "max_feature_level has no effect: the variable GANNET_MAX_FEATURE_LEVEL overrides it" in log
+    assert "store_dir has no effect: jetstream.store_dir overrides it" in log
+    assert "GANNET_MAX_PAYLOAD" not in log

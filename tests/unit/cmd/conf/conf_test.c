@@ -471,6 +471,84 @@ static void a_reload_tells_changes_or_refuses(void **state)
     conf_free(&now);
 }
 
+/* Returns one of two different values of a key, or NULL if other rows cover its fields. */
+static const char *sample(struct arena *a, const struct conf_key *k, int which)
+{
+    static const char *const shaped[][3] = {
+        {"accounts", "{A {}}", "{B {}}"},
+        {"jetstream", "disabled", "enabled"},
+        {"allowed_algorithms", "[ed25519]", "[ed25519, ed25519]"},
+        {"listen", "'a:1'", "'b:1'"},
+        {"routes", "['nats://a:1']", "['nats://b:1']"},
+        {"permissions", "{publish: a}", "{publish: b}"},
+        {"handshake_first", "false", "true"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(shaped) && k->type == CONF_T_CUSTOM; i++) {
+        if (conf_text_among(shaped[i][0], k->names)) return shaped[i][1 + which];
+    }
+    int64_t number = k->max == 0 ? 1 + which : k->max - which;
+    if (k->type == CONF_T_CUSTOM) fail_msg("%s needs two samples", k->names);
+    if (k->type == CONF_T_NONE) return NULL;
+    if (k->type == CONF_T_BOOL) return which ? "true" : "false";
+    if (k->type == CONF_T_LIST) return which ? "[{}]" : "[]";
+    if (k->type == CONF_T_INT || k->type == CONF_T_SIZE)
+        return arena_print(a, "%lld", (long long)number);
+    if (k->type == CONF_T_NS) return arena_print(a, "%lldns", (long long)number);
+    return which ? "'b:1'" : "'a:1'";
+}
+
+/* `open` and `close` are the blocks around the key. */
+static void expect_reload(const struct conf_key *k, const char *open, const char *close)
+{
+    struct arena a = {0};
+    struct conf two[2];
+    if (sample(&a, k, 0) == NULL) return;
+    for (int i = 0; i < 2; i++) {
+        const char *text =
+            arena_print(&a, "%s%s: %s%s", open, conf_keys_name(k, &a), sample(&a, k, i), close);
+        conf_init(&two[i]);
+        if (conf_read_text(&two[i], "f", text_of(text)) != 0) fail_msg("%s", two[i].error);
+    }
+    changes[0] = 0;
+    size_t warnings = two[1].warnings.count;
+    int rc = conf_diff(&two[0], &two[1], note_change, NULL);
+    bool told = k->effect == CONF_RESTART ? rc != 0
+                : k->effect == CONF_LATER ? rc == 0 && two[1].warnings.count > warnings
+                                          : rc == 0 && strstr(changes, conf_keys_name(k, &a)) != NULL;
+    if (!told) fail_msg("a reload misses %s%s", open, k->names);
+    conf_free(&two[0]);
+    conf_free(&two[1]);
+    arena_free(&a);
+}
+
+/* A list or an account is exchanged as a whole, so its row stands for the keys inside. */
+static void a_reload_treats_each_key_as_its_row_says(void **state)
+{
+    (void)state;
+    struct arena a = {0};
+    struct block {
+        const char *section, *open, *close;
+    } blocks[32] = {{"", "", ""}, {"jetstream", "jetstream {", "}"}};
+    size_t keys = 0;
+    for (size_t at = 0, count = 2; at < count; at++) {
+        const struct block *b = &blocks[at];
+        for (const struct conf_key *k = conf_keys; k < conf_keys + conf_keys_count; k++) {
+            if (!conf_keys_in(k, b->section) || k->effect >= CONF_ACCEPTED) continue;
+            keys++;
+            if (k->type != CONF_T_SECTION) {
+                expect_reload(k, b->open, b->close);
+                continue;
+            }
+            assert_true(count < ARRAY_COUNT(blocks));
+            blocks[count++] = (struct block){k->note,
+                                             arena_print(&a, "%s%s {", b->open, conf_keys_name(k, &a)),
+                                             arena_print(&a, "%s}", b->close)};
+        }
+    }
+    assert_true(keys > 200);
+    arena_free(&a);
+}
+
 static void what_waits_for_the_next_start_is_said(void **state)
 {
     (void)state;
@@ -539,6 +617,7 @@ int main(void)
         cmocka_unit_test(later_settings_win),
         cmocka_unit_test(durations_are_gos),
         cmocka_unit_test(a_reload_tells_changes_or_refuses),
+        cmocka_unit_test(a_reload_treats_each_key_as_its_row_says),
         cmocka_unit_test(what_waits_for_the_next_start_is_said),
         cmocka_unit_test(each_key_is_found_by_its_own_row),
     };

@@ -38,6 +38,11 @@ static void the_smallest_limit_above_a_process_counts(void **state)
     /* A container that sees its host's path, and its own files at the top. */
     put(dir, "", "2097152\n");
     assert_int_equal(ram_limit(dir, "/kubepods/pod1/c1", "memory.max"), 2097152);
+    char max[64], high[64], line[] = "0::/a/b\n";
+    (void)snprintf(max, sizeof max, "%s/a/b/memory.max", dir);
+    (void)snprintf(high, sizeof high, "%s/a/b/memory.high", dir);
+    assert_int_equal(rename(max, high), 0);
+    assert_int_equal(ram_group_limit(dir, line), 1048576);
     snprintf(rm, sizeof rm, "rm -rf %s", dir);
     assert_int_equal(system(rm), 0);
 }
