@@ -1,8 +1,15 @@
 /* denied_store.c - see denied_store.h. */
 #include "broker/core/denied_store.h"
 
+#include "broker/core/imports_impl.h"
 #include "broker/core/js_domain.h"
 #include "broker/core/router_impl.h"
+
+/* An imported service counts, since it may be a stream of the exporter. */
+static bool may_store(const struct sub *s)
+{
+    return s != NULL && (s->kind == SUB_ENGINE || s->deliver == imports_service_deliver);
+}
 
 /* On a node without JetStream, the streams of other nodes are a queue group. */
 static bool is_stored(struct router *r, struct account *a, struct text subject)
@@ -11,7 +18,7 @@ static bool is_stored(struct router *r, struct account *a, struct text subject)
     struct matches *m = router_enter(r, a->router, subject);
     bool stored = matches_find(m, ROUTER_ENGINE) != NULL;
     for (size_t i = 0; i < m->sub_count && !stored; i++)
-        stored = m->subs[i] != NULL && m->subs[i]->kind == SUB_ENGINE;
+        stored = may_store(m->subs[i]);
     router_leave(r, m);
     return stored;
 }

@@ -8,8 +8,8 @@
 #include "broker/account/permissions.h"
 #include "broker/core/router.h"
 
-/* Returns true if `rights` deny the subject and a stream of the account has it. `rights` may be
- * NULL, and `domain` is as in js_domain.h. */
+/* Returns true if `rights` deny the subject and a stream or an imported service has it. `rights`
+ * may be NULL, and `domain` is as in js_domain.h. */
 bool denied_store(struct router *r,
                   struct account *a,
                   const struct permissions *rights,

@@ -22,11 +22,10 @@ enum rights_from { RIGHTS_UNCHECKED, RIGHTS_OF_LOGIN, RIGHTS_OF_ROUTES };
 /* The intended differences between the ways into an account. */
 struct way {
     enum rights_from rights;
-    /* An allow must cover the subject as the sender wrote it, as in a nats-server hub. Otherwise it
-     * must cover the mapped subject, with or without the domain. A deny covers all of these. */
-    bool allows_written;
     /* The sender is another server. It may use the servers' reply subjects, a deny for all domains
-     * bars it from JetStream, and its Nats-Request-Info names accounts that mean nothing here. */
+     * bars it from JetStream, and its Nats-Request-Info names accounts that mean nothing here.
+     * An allow must cover the subject as a server wrote it, as in a nats-server hub. For a client
+     * it must cover the mapped subject, with or without the domain. */
     bool server;
     bool counts; /* The message counts for the account. */
     bool maps;   /* The account's mappings apply. */
@@ -35,15 +34,14 @@ struct way {
 
 /* clang-format off */
 static const struct way ways[] = {
-    /*                   rights            allows_written server counts maps   traces */
-    [SENDER_CLIENT]   = {RIGHTS_OF_LOGIN,  false,         false, true,  true,  true},
-    [SENDER_FRONT]    = {RIGHTS_OF_LOGIN,  false,         true,  true,  true,  false},
-    [SENDER_LEAF]     = {RIGHTS_OF_LOGIN,  true,          true,  true,  true,  false},
-    [SENDER_DIALLED]  = {RIGHTS_UNCHECKED, false,         true,  true,  true,  false},
-    [SENDER_PEER]     = {RIGHTS_OF_ROUTES, false,         false, false, false, false},
-    [INGRESS_REQUEST] = {RIGHTS_UNCHECKED, false,         false, false, true,  false},
-    [INGRESS_ANSWER]  = {RIGHTS_UNCHECKED, false,         false, false, false, false},
-    [INGRESS_STREAM]  = {RIGHTS_UNCHECKED, false,         false, false, false, false},
+    /*                   rights            server counts maps   traces */
+    [SENDER_CLIENT]   = {RIGHTS_OF_LOGIN,  false, true,  true,  true},
+    [SENDER_LEAF]     = {RIGHTS_OF_LOGIN,  true,  true,  true,  false},
+    [SENDER_DIALLED]  = {RIGHTS_UNCHECKED, true,  true,  true,  false},
+    [SENDER_PEER]     = {RIGHTS_OF_ROUTES, false, false, false, false},
+    [INGRESS_REQUEST] = {RIGHTS_UNCHECKED, false, false, true,  false},
+    [INGRESS_ANSWER]  = {RIGHTS_UNCHECKED, false, false, false, false},
+    [INGRESS_STREAM]  = {RIGHTS_UNCHECKED, false, false, false, false},
 };
 /* clang-format on */
 
@@ -114,7 +112,7 @@ static void check_subject(struct entry *e, struct text subject, struct reply_gra
     if (js_domain_denied(p, domain_of(e), subject, e->way->server)) refuse(e, "to", subject);
     if (e->refusal != NULL || permissions_publish(p, subject)) return;
     /* An import would also take the written subject to another account's JetStream. */
-    bool either = has_plain && !e->way->allows_written && !e->m.account->js_domain_imported &&
+    bool either = has_plain && !e->way->server && !e->m.account->js_domain_imported &&
                   strcmp(domain_of(e), JS_DOMAIN_UNKNOWN) != 0;
     if (either && !permissions_denies(p, subject) && permissions_publish(p, plain)) return;
     if (!reply_grants_use(grants, subject, env_mono(e->in->o->env))) refuse(e, "to", subject);
@@ -137,8 +135,8 @@ static void check_login(struct entry *e)
         if ((is_reserved_subject(to) && !gateway) || slow_report_is(&e->m)) refuse(e, "to", to);
     }
     if (login->rights != NULL && !(e->way->server && text_starts(to, TEXT("_R_.")))) {
-        check_subject(e, e->way->allows_written ? written : to, login->grants);
-        if (e->way->allows_written && is_mapped(e) &&
+        check_subject(e, e->way->server ? written : to, login->grants);
+        if (e->way->server && is_mapped(e) &&
             js_domain_denies_some(login->rights, domain_of(e), to, true))
             refuse(e, "to", to);
     }

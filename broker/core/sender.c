@@ -101,15 +101,12 @@ void sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded
         s->ops->logged(s, bytes, window, crowded);
 }
 
-const struct permissions *sender_rights_in(const struct sender *s, const struct account *a)
-{
-    bool elsewhere = s == NULL || (s->login->account != NULL && s->login->account != a);
-    return elsewhere ? permissions_none() : s->login->rights;
-}
-
 const struct permissions *sender_rights(const struct message *m)
 {
-    return m->imported ? permissions_none() : sender_rights_in(m->from, m->account);
+    const struct sender *s = m->from;
+    if (s == NULL || m->imported) return permissions_none();
+    bool elsewhere = s->login->account != NULL && s->login->account != m->account;
+    return elsewhere ? permissions_none() : s->login->rights;
 }
 
 static void add_list(struct permissions *to, const struct permissions *p, enum permissions_list l)
@@ -135,16 +132,27 @@ add_common(struct permissions *to, const struct permissions *a, const struct per
     }
 }
 
+struct permissions *sender_denies_copy(const struct sender *s)
+{
+    struct permissions *denies = permissions_new();
+    if (s == NULL) return denies;
+    if (s->login->rights != NULL) add_list(denies, s->login->rights, PERMISSIONS_PUB_DENY);
+    if (s->front_rights != NULL) add_list(denies, s->front_rights, PERMISSIONS_PUB_DENY);
+    return denies;
+}
+
 struct permissions *sender_rights_copy(const struct message *m)
 {
     const struct permissions *login = sender_rights(m);
-    const struct permissions *front =
-        m->from == NULL || login == permissions_none() ? NULL : m->from->front_rights;
+    if (login == permissions_none()) {
+        struct permissions *nothing = sender_denies_copy(m->from);
+        permissions_give(nothing, PERMISSIONS_PUB_ALLOW);
+        return nothing;
+    }
+    const struct permissions *front = m->from->front_rights;
     if (login == NULL || front == NULL)
         return permissions_copy_publish(login != NULL ? login : front);
-    struct permissions *both = permissions_new();
-    add_list(both, login, PERMISSIONS_PUB_DENY);
-    add_list(both, front, PERMISSIONS_PUB_DENY);
+    struct permissions *both = sender_denies_copy(m->from);
     if (login->lists[PERMISSIONS_PUB_ALLOW].given && front->lists[PERMISSIONS_PUB_ALLOW].given) {
         add_common(both, login, front);
     } else {

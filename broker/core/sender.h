@@ -12,8 +12,7 @@
 /* Each kind is a row of the table in ingress.c. */
 enum sender_kind {
     SENDER_CLIENT,
-    SENDER_FRONT,   /* An accepted link that carries $JS.API unchanged, or one client behind it. */
-    SENDER_LEAF,    /* Any other accepted link. */
+    SENDER_LEAF,    /* An accepted link, or one client behind a front's link. */
     SENDER_DIALLED, /* A link that this node has dialled. It has no login here. */
     SENDER_PEER,    /* Another node of this cluster, which has admitted the message already. */
     SENDER_KINDS
@@ -115,8 +114,8 @@ void sender_logged(struct sender *s, size_t bytes, uint64_t window, bool crowded
 /* Returns the rights for subjects that a message names beside its own, such as a schedule's target.
  * A message of this node itself, or of another account, may name none. */
 const struct permissions *sender_rights(const struct message *m);
-/* Returns the sender's rights in the account: none, unless it has logged in there. */
-const struct permissions *sender_rights_in(const struct sender *s, const struct account *a);
 /* Returns a copy of the rights to publish that both sender_rights and the sender's front give. NULL
- * allows everything. */
+ * allows everything. An importer is allowed nothing, and keeps its deny lists. */
 struct permissions *sender_rights_copy(const struct message *m);
+/* Returns new permissions with the publish denies of the sender's login and front. */
+struct permissions *sender_denies_copy(const struct sender *s);

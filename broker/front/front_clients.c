@@ -33,18 +33,18 @@ static void tell_rights(struct front_clients *all, const struct front_client *cl
         leaf_send_extension(all->link, TEXT("RIGHTS"), rights);
 }
 
-/* Follows a second CONNECT or a reload. The rights of another account's user name other subjects.
- */
+/* Follows a second CONNECT or a reload. Of another account's user, only the denies count. */
 static void follow_rights(struct front_clients *all, struct front_client *client)
 {
     const struct sender *s = client->conn->sender;
     if (client->logins == s->logins) return;
     client->logins = s->logins;
-    const struct permissions *rights = s->account == all->account ? s->rights : NULL;
-    if (rights == NULL && client->rights.bytes == 0) return;
+    if (s->rights == NULL && client->rights.bytes == 0) return;
+    struct permissions *denies = s->account == all->account ? NULL : sender_denies_copy(s);
     struct writer w = {0};
     writer_varint(&w, client->id);
-    rights_text_write(&w, rights);
+    rights_text_write(&w, denies != NULL ? denies : s->rights);
+    permissions_free(denies);
     slice_release(&client->rights);
     client->rights = slice_copy(w.base, w.bytes);
     writer_free(&w);

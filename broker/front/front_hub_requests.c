@@ -1,6 +1,7 @@
 /* front_hub_requests.c - a hub node numbers a front's requests, and routes each as a message of
  * its channel. */
 #include "broker/account/subject.h"
+#include "broker/core/ingress.h"
 #include "broker/core/sender.h"
 #include "broker/front/front_hub_impl.h"
 
@@ -64,20 +65,31 @@ void front_hub_requests_admit(struct leaf_link *link, const struct leaf_message 
         answer_for_stream(link->extension, &lm->m, &kept);
 }
 
-/* Keeps an answer that the front could also have published at once. */
-static void park(struct hub_link *h, const struct message *m)
+static void park_admitted(void *ctx, const struct message *m)
 {
-    const struct conn *c = h->link->conn;
-    const struct message answer = {.account = c->account,
+    struct hub_link *h = ctx;
+    const struct message answer = {.account = m->account,
                                    .subject = m->subject,
                                    .header = m->header,
                                    .body = m->body,
                                    .answer = true};
-    if (!router_for_inbox(&answer) || !subject_valid_literal(m->subject)) return;
-    if (m->subject.bytes > LIMIT_SUBJECT_BYTES) return;
+    if (router_for_inbox(&answer)) front_answers_park(&h->hub->answers, &answer, m->request);
+}
+
+/* Keeps an answer that the front could also have published at once. */
+static void park(struct hub_link *h, const struct message *m)
+{
+    const struct conn *c = h->link->conn;
+    const struct ingress_arrival arrival = {.route = park_admitted, .ctx = h};
+    const struct message answer = {.account = c->account,
+                                   .subject = m->subject,
+                                   .header = m->header,
+                                   .body = m->body,
+                                   .from = c->sender,
+                                   .request = m->request};
+    if (m->subject.bytes > LIMIT_SUBJECT_BYTES || !subject_valid_literal(m->subject)) return;
     if (m->header.bytes + m->body.bytes > c->limits.payload_bytes) return;
-    if (!permissions_publish(c->sender->rights, m->subject)) return;
-    front_answers_park(&h->hub->answers, &answer, m->request);
+    ingress_publish(c->listener->o.ingress, &answer, &arrival);
 }
 
 void front_hub_requests_incoming(struct leaf_link *link, const struct leaf_message *lm)

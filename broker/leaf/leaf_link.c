@@ -180,9 +180,7 @@ static void link_open_path(struct leaf_link *link, struct leaf_account *la)
                                           .traces = true,
                                           .accepted = !link->dialled};
     link->path = leaf_path_add(la, &description);
-    link->conn->sender->kind = link->dialled     ? SENDER_DIALLED
-                               : link->passes_js ? SENDER_FRONT
-                                                 : SENDER_LEAF;
+    link->conn->sender->kind = link->dialled ? SENDER_DIALLED : SENDER_LEAF;
     leaf_rules_link_site(link);
     leaf_peers_tell_path(link->path, true);
 }

@@ -69,7 +69,9 @@ send_with_rights(struct peers *p, node_id peer, struct relay_message r, const st
     struct text queues[RELAY_QUEUES_MAX];
     struct writer w = {0};
     writer_put(&w, RIGHTS.at, RIGHTS.bytes);
-    rights_text_write(&w, sender_rights(m));
+    struct permissions *rights = sender_rights_copy(m);
+    rights_text_write(&w, rights);
+    permissions_free(rights);
     if (r.queue_count < RELAY_QUEUES_MAX && w.bytes <= UINT16_MAX) {
         memcpy(queues, r.queues, r.queue_count * sizeof *queues);
         queues[r.queue_count++] = writer_all(&w);

@@ -137,7 +137,7 @@ stream_put_parsed(struct api_call *c, enum command_type type, struct stream_conf
     stream_request_normalize(config, s, state_level(c->engine->o.state));
     code = stream_admit(c, config);
     if (code != 0) return code;
-    if (republish_right_denied(c->account, c->from, config, s))
+    if (republish_right_denied(c->account, c->rights, config, s))
         return api_refuse(c, JS_STREAM_INVALID_CONFIG, REPUBLISH_RIGHT_DENIED);
     if (type == COMMAND_STREAM_UPDATE) {
         if (s == NULL) return JS_STREAM_NOT_FOUND;

@@ -655,7 +655,7 @@ int api_stream_restore(struct api_call *c)
         .level = stream_rules_level(&config)};
     int code = restore_refusal(c, &b, config.name);
     if (code == 0 && b.account.bytes == 0 &&
-        republish_right_denied(c->account, c->from, &config, NULL))
+        republish_right_denied(c->account, c->rights, &config, NULL))
         code = api_refuse(c, JS_STREAM_INVALID_CONFIG, REPUBLISH_RIGHT_DENIED);
     if (code == 0 && b.account.bytes == 0 &&
         !asset_memory_reserve(c->account, &c->asset_bytes, 0, asset_memory_of_stream(&config)))

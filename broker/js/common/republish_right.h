@@ -2,13 +2,15 @@
  * list applies. An allow list does not: it says what the user sends itself. Thread: loop. */
 #pragma once
 
+#include "broker/account/permissions.h"
 #include "broker/js/common/js.h"
 
 #define REPUBLISH_RIGHT_DENIED "the user may not publish to the republish destination"
 
-/* Returns true if the sender's rights deny a subject to which the config could republish.
- * `existing` is the stream of that name, or NULL. A republish that it has already may stay. */
+/* Returns true if the rights, which may be NULL, deny a subject to which the config could
+ * republish. `existing` is the stream of that name, or NULL. A republish that it has already may
+ * stay. */
 bool republish_right_denied(const struct js_account *ja,
-                            const struct sender *from,
+                            const struct permissions *rights,
                             const struct stream_config *config,
                             const struct stream *existing);

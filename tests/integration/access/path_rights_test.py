@@ -81,9 +81,6 @@ def test_a_stream_republishes_only_where_its_creator_is_not_denied(path):
         config = {"name": "R", "subjects": ["r.*"], "republish": {"src": "r.*", "dest": dest}}
         return client.api(f"STREAM.{verb}.R", config)
 
-    if path.differs("unknown-rights"):
-        assert put("CREATE", "$KV.b.$1")
-        return
     for dest in "$KV.b.$1", "$JS.hub.API.$KV.b.$1":
         fails(10052, put, "CREATE", dest)
     assert put("CREATE", "out.$1")
@@ -100,10 +97,16 @@ def test_the_server_s_answers_write_no_denied_key(path):
     client, owner = prepared(path, permissions='publish { deny: ["$KV.b.secret", "deliver.>"] }')
     client.pub("$JS.API.STREAM.INFO.T", reply="$KV.b.secret")
     assert consumer(client, "T", "plain", deliver_subject="deliver.a")
-    if not path.differs("unknown-rights"):
-        fails(10112, consumer, client, "T", "c", deliver_subject="$KV.b.secret")
-        fails(10015, client.api, "STREAM.SNAPSHOT.T", {"deliver_subject": "$KV.b.secret"})
-        assert messages(owner) == 0
+    fails(10112, consumer, client, "T", "c", deliver_subject="$KV.b.secret")
+    fails(10015, client.api, "STREAM.SNAPSHOT.T", {"deliver_subject": "$KV.b.secret"})
+    assert messages(owner) == 0
+
+
+def test_a_link_is_allowed_a_subject_before_its_mapping(path):
+    path.env.only_gannet()
+    client, owner = prepared(path, permissions='publish: ["t", "s.a"]', more='mappings { "s.a": "s.b" }')
+    send(client, "s.a")
+    assert messages(owner) == (path.differs("silent-refusal") or path.differs("unknown-rights"))
 
 
 def test_a_reload_takes_a_right_away(path):

@@ -95,3 +95,21 @@ def test_a_leaf_port_that_is_less_protected_than_the_client_port_is_reported(env
     node.start().wait_log("Server is ready")
     assert ("leaf_port_exposed" in node.conditions()) == ("LEAF-EXPOSED" in node.log()) == bool(lack)
     assert not lack or f"The leafnode port {lack}" in node.log()
+
+
+def test_the_hub_knows_the_denies_of_an_importer_at_a_front(env):
+    port = free_port()
+    hub = leaves.start(env, "hub", "jetstream { store_dir: STORE }\n" + leaves.listens(port))
+    accounts = """accounts { A { exports: [{service: "$JS.API.>"}] }
+      B { users: [{user: b, password: p, permissions { publish { deny: secret } }}]
+          imports: [{service: {account: A, subject: "$JS.API.>"}}] } }"""
+    front = leaves.start(env, "front", leaves.dials(port, "account: A") + accounts)
+    fronts.wait_served(front)
+    client = front.login("b")
+
+    def create(dest):
+        return client.api("STREAM.CREATE.R", {"name": "R", "subjects": ["r"], "republish": {"src": "r", "dest": dest}})
+
+    with pytest.raises(natsraw.ApiError, match="republish destination"):
+        create("secret")
+    assert create("open") and hub.client().api("STREAM.NAMES")["streams"] == ["R"]

@@ -53,7 +53,7 @@ static void pauses_add_up_and_may_outlast_the_connection(void **state)
 static void a_channel_has_the_last_rights_of_its_link(void **state)
 {
     (void)state;
-    struct sender *link = sender_new(SENDER_FRONT, &ops, NULL);
+    struct sender *link = sender_new(SENDER_LEAF, &ops, NULL);
     log_in_denied(link, "a");
     struct sender *channel = sender_new_channel(link, &ops, NULL);
     const struct message held = {.account = &home, .from = sender_ref(channel)};
