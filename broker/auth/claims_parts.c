@@ -1,5 +1,8 @@
 #include "broker/auth/claims_parts.h"
 
+/* No connection has this type. It keeps a list of unknown types from allowing all. */
+#define TYPE_UNKNOWN (1U << 15)
+
 static const struct json_in_field permission_fields[] = {
     JSON_IN(claims_permission_body, allow, TEXTS), JSON_IN(claims_permission_body, deny, TEXTS)};
 const struct json_in_table claims_permission_table =
@@ -86,8 +89,7 @@ const char *claims_rights(const struct claims_rights_body *b, struct claims_righ
     claims_responses(&out->permissions, b->resp);
     for (size_t i = 0; i < b->types.count; i++) {
         unsigned type = claims_type_of(b->types.at[i]);
-        if (type == 0) return "JWT with an unknown connection type";
-        out->types |= type;
+        out->types |= type != 0 ? type : TYPE_UNKNOWN;
     }
     return NULL;
 }

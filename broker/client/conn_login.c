@@ -6,6 +6,7 @@
 #include "broker/client/ws_http.h"
 #include "cluster/net/sock_tls.h"
 #include "cluster/net/sock_ws.h"
+#include "store/base/codec/json_repair.h"
 #include "store/base/json_in.h"
 #include "store/base/logger.h"
 
@@ -335,11 +336,14 @@ void conn_login(struct conn *c, const struct parser_op *op)
 {
     struct connect_options o = {.verbose = true, .pedantic = true, .echo = true};
     struct arena arena = {0};
-    if (json_in_decode_as(JSON_IN_EXACT, &arena, op->json, &option_table, &o, NULL) == 0) {
+    struct text json = json_repair(&arena, op->json);
+    bool copied = json.at != op->json.at;
+    if (json_in_decode_as(JSON_IN_EXACT, &arena, json, &option_table, &o, NULL) == 0) {
         conn_connect(c, o);
     } else {
         conn_end(c, PROTO_NONE, CLOSE_PARSE_ERROR);
     }
+    if (copied) explicit_bzero((void *)(uintptr_t)json.at, json.bytes);
     auth_wipe(&o.given);
     arena_free(&arena);
 }

@@ -303,7 +303,7 @@ static bool address_parse(struct text text, struct leaf_address *out)
 static void discover(struct leaf_dialer *d, const struct text *urls, size_t count)
 {
     struct leaf_remote *r = d->remote;
-    if (r->o->ignore_discovered || url_of(d)->websocket) return;
+    if (r->o->ignore_discovered) return;
     r->address_count = r->o->url_count;
     for (size_t i = 0; i < count && i < DISCOVERED_MAX; i++) {
         struct leaf_address a = {.url = d->address.url};

@@ -12,6 +12,7 @@
 #include "broker/auth/issuers/key_source.h"
 #include "broker/leaf/leaf_impl.h"
 #include "cluster/net/tls_conf.h"
+#include "store/base/codec/json_repair.h"
 
 #define NAME_BYTES_MAX 255
 #define PROTOCOL_TRACES 3 /* From this version on, a server passes traces over its links. */
@@ -29,7 +30,7 @@ struct greeting {
     bool headers, tls_required, info_on_connect, connect_info, acc_is_sys, ldm, is_hub, isolate;
     bool jetstream;
     uint64_t proto, protocol, client_id, max_payload;
-    struct claims_texts leafnode_urls, deny_pub;
+    struct claims_texts leafnode_urls, ws_connect_urls, deny_pub;
     struct claims_permission_body *import, *export;
     struct hello hello; /* Decoded from `gannet`. */
 };
@@ -53,6 +54,7 @@ static const struct json_in_field greeting_rows[] = {
     JSON_IN(greeting, max_payload, U64),      JSON_IN(greeting, leafnode_urls, TEXTS),
     JSON_IN(greeting, deny_pub, TEXTS),       JSON_IN(greeting, jetstream, BOOL),
     JSON_IN(greeting, proto, U64),            JSON_IN(greeting, protocol, U64),
+    JSON_IN(greeting, ws_connect_urls, TEXTS),
     JSON_IN(greeting, import, OBJECT, .table = &claims_permission_table),
     JSON_IN(greeting, export, OBJECT, .table = &claims_permission_table),
 };
@@ -64,7 +66,7 @@ static bool
 greeting_decode(struct leaf_link *link, struct arena *arena, struct text json, struct greeting *g)
 {
     *g = (struct greeting){0};
-    int rc = json_in_decode(arena, json, &greeting_table, g, NULL);
+    int rc = json_in_decode(arena, json_repair(arena, json), &greeting_table, g, NULL);
     if (rc == 0 && g->gannet.bytes != 0)
         rc = json_in_decode(arena, g->gannet, &hello_table, &g->hello, NULL);
     if (rc != 0) leaf_link_end(link, CLOSE_LINK_REFUSED, "its INFO or CONNECT is malformed");
@@ -143,6 +145,18 @@ static void write_server(struct leaf_link *link, struct json_out *j)
     write_hello(link, j);
 }
 
+/* Lists the cluster's addresses for the kind of port that the link has come through. */
+static void write_urls(const struct conn *c, struct json_out *j)
+{
+    const struct leaf *l = c->link->leaf;
+    if (!c->websocket) {
+        leaf_peers_write_urls(l, j);
+    } else if (!l->o->leaf.no_advertise) {
+        struct text urls = c->listener->o.urls(c->listener->o.ctx, true);
+        if (urls.bytes != 0) json_out_raw(j, "ws_connect_urls", urls);
+    }
+}
+
 void leaf_handshake_write_info(struct conn *c, struct writer *w)
 {
     const struct leaf *l = c->link->leaf;
@@ -167,7 +181,7 @@ void leaf_handshake_write_info(struct conn *c, struct writer *w)
     if (c->tls != NULL) json_out_bool(&j, "tls_required", true);
     if (c->tls != NULL && tls_conf_verifies(c->tls)) json_out_bool(&j, "tls_verify", true);
     if (c->listener->lame_duck || c->leaves) json_out_bool(&j, "ldm", true);
-    if (!c->websocket) leaf_peers_write_urls(l, &j);
+    write_urls(c, &j);
     if (c->connected && !c->greeted) {
         json_out_bool(&j, "connect_info", true);
         if (c->account->system) json_out_bool(&j, "acc_is_sys", true);
@@ -422,8 +436,9 @@ void leaf_handshake_info(struct leaf_link *link, const struct parser_op *op)
         /* Release 0.3.0 does not count its nodes. When one leaves, a front looks for a second. */
         if (link->nodes == 0 && leaves && link->remote != NULL && link->remote->nodes == 0)
             link->nodes = 2;
-        if (link->was_up && link->state != LEAF_DOWN && g.leafnode_urls.count + link->nodes != 0)
-            leaf_dial_informed(link, g.leafnode_urls.at, g.leafnode_urls.count);
+        struct claims_texts urls = link->conn->websocket ? g.ws_connect_urls : g.leafnode_urls;
+        if (link->was_up && link->state != LEAF_DOWN && urls.count + link->nodes != 0)
+            leaf_dial_informed(link, urls.at, urls.count);
         if (leaves && link->state != LEAF_DOWN && x->moved != NULL) x->moved(x->ctx, link);
     }
     arena_free(&arena);

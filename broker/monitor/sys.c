@@ -488,8 +488,9 @@ void sys_client_event(struct sys *s, const struct conn *c, bool connected)
           &j);
     write_client(s, c, "client", &j);
     if (!connected) {
-        monitor_traffic(&j, "sent", c->out_msgs, c->out_bytes);
-        monitor_traffic(&j, "received", c->in_msgs, c->in_bytes);
+        /* These are the client's view, unlike those of the other events. */
+        monitor_traffic(&j, "sent", c->in_msgs, c->in_bytes);
+        monitor_traffic(&j, "received", c->out_msgs, c->out_bytes);
         json_out_string(&j, "reason", close_reason_text(c->reason));
     }
     publish(s, s->account, text_of(subject), &j);

@@ -7,6 +7,7 @@
 
 #include "broker/auth/claims.h"
 #include "broker/auth/resolver/account_claims.h"
+#include "broker/auth/resolver/account_faults.h"
 #include "cmd/common/version.h"
 #include "cmd/conf/conf_resolver.h"
 #include "store/base/file.h"
@@ -144,6 +145,18 @@ report_activations(struct conf *c, const struct claims_account *a, struct claims
     }
 }
 
+static void report_faults(struct conf *c, const struct claims_account *a)
+{
+    const char *const faults[] = {
+        account_faults_find(a),
+        account_faults_storage(a, c->jetstream.max_memory, c->jetstream.max_storage)};
+    for (size_t i = 0; i < ARRAY_COUNT(faults); i++) {
+        if (faults[i] != NULL)
+            conf_value_warn(c, NULL, "correct the JWT of account %s: %s", a->jwt.subject_text.at,
+                            faults[i]);
+    }
+}
+
 /* Names each claim without effect once. */
 static void report_claims(struct conf *c)
 {
@@ -153,6 +166,7 @@ static void report_claims(struct conf *c)
     for (size_t i = 0; i < c->account_claims_count; i++) {
         claims_table_report(&c->account_claims[i]->jwt, &reported, report_claim, c);
         report_activations(c, c->account_claims[i], &reported);
+        report_faults(c, c->account_claims[i]);
     }
 }
 

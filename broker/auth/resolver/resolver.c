@@ -11,6 +11,7 @@
 #include "broker/auth/auth_codes.h"
 #include "broker/auth/auth_wait.h"
 #include "broker/auth/resolver/account_claims.h"
+#include "broker/auth/resolver/account_faults.h"
 #include "broker/auth/resolver/resolver_impl.h"
 #include "broker/auth/resolver/trust.h"
 #include "broker/core/mappings.h"
@@ -91,6 +92,9 @@ static struct claims_account *entry_update(struct resolver *r, struct resolver_e
     e->arrived = NULL;
     if (c != NULL && (!usable || c->jwt.issued_s < stored.issued_s)) return c;
     if (c != NULL) claims_table_report(&c->jwt, &r->reported, log_unused, NULL);
+    const char *fault = c == NULL ? NULL : account_faults_find(c);
+    if (fault != NULL)
+        LOG_CODE(WRN, LOG_CONFIG, "Correct the JWT of account %s: %s", e->key, fault);
     e->claims = c;
     e->issued_s = c != NULL ? c->jwt.issued_s : stored.issued_s;
     return old;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "broker/account/subject.h"
+#include "broker/auth/resolver/account_faults.h"
 #include "broker/auth/resolver/resolver_impl.h"
 #include "broker/auth/resolver/trust.h"
 #include "store/base/json_in.h"
@@ -126,6 +127,19 @@ static size_t stored_count(const struct resolver *r)
     return count;
 }
 
+/* An account may keep the storage that it has, so that its revocations can still be pushed. In a
+ * cluster nats-server lets an account have more than one server. */
+static const char *storage_fault(const struct broker_options *o, const struct claims_account *c)
+{
+    const struct account *a = accounts_get(o->accounts, c->jwt.subject_text);
+    const struct claims_account *old = a == NULL ? NULL : a->claims;
+    bool kept =
+        old != NULL && c->max_memory <= old->max_memory && c->max_storage <= old->max_storage;
+    if (kept || !o->js_limited || o->cluster_name != NULL) return NULL;
+    return account_faults_storage(c, o->js_storage_limits.memory_bytes,
+                                  o->js_storage_limits.file_bytes);
+}
+
 static const char *open_push(struct resolver *r, struct request *q, struct text body)
 {
     const struct broker_options *o = r->p.o;
@@ -141,7 +155,9 @@ static const char *open_push(struct resolver *r, struct request *q, struct text 
     if (jwt->issued_s < 0 ||
         jwt->issued_s > env_wall_ns(o->env) / (int64_t)NS_PER_S + ACCOUNT_JWT_AHEAD_S_MAX)
         return "the JWT's time of issue is in the future; check the signer's clock";
-    if (!r->has_log) return NULL;
+    why = account_faults_find(q->claims);
+    if (why == NULL) why = storage_fault(o, q->claims);
+    if (why != NULL || !r->has_log) return why;
     if (!account_jwt_fits(r->p.state, q->account, q->claims->token))
         return "the account JWTs would exceed their total size";
     (void)account_jwt_get(r->p.state, q->account, &stored);

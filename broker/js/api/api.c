@@ -16,6 +16,7 @@
 #include "broker/js/consumer/pull.h"
 #include "broker/js/consumer/unreadable.h"
 #include "broker/js/stream/publish_headers.h"
+#include "store/base/codec/json_repair.h"
 
 #define API_HEAD TEXT("$JS.API.")
 #define API_TIMELY_NS (5 * NS_PER_S) /* so long clients wait for an answer */
@@ -452,8 +453,9 @@ static int api_refused(const struct api_call *c, const struct message *m)
 
 static struct api_call *api_new(struct js_account *ja, const struct message *m)
 {
-    struct api_call *c =
-        check_alloc(sizeof *c + m->subject.bytes + m->reply.bytes + m->body.bytes + 1);
+    struct arena repaired = {0};
+    struct text body = json_repair(&repaired, m->body);
+    struct api_call *c = check_alloc(sizeof *c + m->subject.bytes + m->reply.bytes + body.bytes + 1);
     char *at = (char *)(c + 1);
     c->engine = ja->engine;
     c->account = ja;
@@ -464,7 +466,8 @@ static struct api_call *api_new(struct js_account *ja, const struct message *m)
     c->subject = text_copy_to(&at, m->subject);
     c->endpoint = api_find(c->subject, c->tokens);
     c->reply = text_copy_to(&at, m->reply);
-    c->body = text_copy_to(&at, m->body);
+    c->body = text_copy_to(&at, body);
+    arena_free(&repaired);
     list_push_back(&ja->engine->calls, &c->node);
     engine_hold(ja->engine);
     return c;

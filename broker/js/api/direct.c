@@ -16,6 +16,7 @@
 #include "broker/js/stream/copy.h"
 #include "broker/js/stream/publish_headers.h"
 #include "store/base/codec/header.h"
+#include "store/base/codec/json_repair.h"
 #include "store/base/err.h"
 
 #define DIRECT_LINE_BYTES 64 /* Of a message's HMSG line, without the subject, at the most. */
@@ -296,7 +297,8 @@ static const char *direct_decode(struct direct_call *d)
 {
     d->want = (struct message_want)MESSAGE_WANT_NOTHING;
     if (d->body.bytes != 0 &&
-        json_in_decode(&d->json, d->body, &message_want_table, &d->want, NULL) != 0)
+        json_in_decode(&d->json, json_repair(&d->json, d->body), &message_want_table, &d->want,
+                       NULL) != 0)
         return "408 Malformed Request";
     d->read.bytes += d->json.bytes;
     d->account->read_bytes += d->json.bytes;

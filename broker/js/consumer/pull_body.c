@@ -1,6 +1,7 @@
 /* pull_body.c - decodes the body of a pull request and checks it against its consumer. */
 #include "broker/js/consumer/pull_body.h"
 
+#include "store/base/codec/json_repair.h"
 #include "store/base/duration.h"
 #include "store/base/json_in.h"
 
@@ -68,7 +69,7 @@ const char *pull_body_read(const struct consumer_config *c,
     *out = (struct pull_body){0};
     body = text_trim(body, " \t\r\n");
     bool json = body.bytes != 0 && body.at[0] == '{';
-    if (json && json_in_decode(arena, body, &pull_table, out, &result) != 0)
+    if (json && json_in_decode(arena, json_repair(arena, body), &pull_table, out, &result) != 0)
         return arena_print(arena, "400 Bad Request - %.200s", result.error);
     if (!json && text_to_u64(body, &number) && number <= INT64_MAX) out->batch = (int64_t)number;
     if (out->batch <= 0) out->batch = 1;

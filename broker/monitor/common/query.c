@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/monitor/monitor.h"
+#include "store/base/codec/json_repair.h"
 
 /* Decodes %XX and +. Returns false if the text is malformed or too long. */
 static bool url_decode(struct text from, char *to, size_t bytes)
@@ -96,7 +97,10 @@ bool monitor_query_json(struct monitor_query *q, struct text json)
 {
     *q = (struct monitor_query){0};
     if (json.bytes == 0) return true;
+    struct arena repaired = {0};
+    json = json_repair(&repaired, json);
     json_t *root = json_loadb(json.at, json.bytes, 0, NULL);
+    arena_free(&repaired);
     bool good = json_is_object(root);
     const char *name;
     json_t *value;

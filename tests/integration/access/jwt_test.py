@@ -250,6 +250,8 @@ def test_users_come_from_where_and_how_they_may(env):
     node = world.start()
     login(node, world.a, src=["10.0.0.0/8", "127.0.0.0/8"])
     login(node, world.a, allowed_connection_types=["STANDARD"])
+    login(node, world.a, allowed_connection_types=["STANDARD", "QUIC"])
+    assert "Authorization Violation" in refused(lambda: login(node, world.a, allowed_connection_types=["QUIC"]))
     login(node, world.a, times=[{"start": "00:00:00", "end": "23:59:59"}])
     for claims in ({"src": ["10.0.0.0/8"]}, {"allowed_connection_types": ["WEBSOCKET"]},
                    {"times": [{"start": "00:00:00", "end": "00:00:00"}]}):
@@ -360,3 +362,12 @@ def test_what_jwts_say_is_shown(env):
     conns = system.request("$SYS.REQ.SERVER.PING.CONNZ", json.dumps({"auth": True}), timeout=5).json()["data"]
     shown = [c for c in conns["connections"] if c.get("account") == world.a.public][0]
     assert shown["issuer_key"] == world.a.public and shown["name_tag"] == "x", shown
+
+
+def test_a_configured_jwt_with_a_fault_gets_a_warning(env):
+    env.only_gannet()
+    world = World(env)
+    world.set(world.a, mappings={"a": [{"subject": "b", "weight": 50}] * 2})
+    node = world.start()
+    assert "a mapping has one destination twice" in node.log()
+    login(node, world.a)

@@ -57,6 +57,39 @@ def test_a_push_is_on_all_nodes_when_it_is_answered_and_outlives_them(env, op):
     assert op.login(nodes[2], op.a).api("STREAM.INFO.S")["state"]["messages"] == 1
 
 
+def test_a_push_with_a_fault_is_refused(env, op):
+    node = op.start(env, 1)[0]
+
+    def imports(issuer=op.b, importer=op.a, subject="s", **more):
+        token = nkeys.token(issuer, importer, "activation", {"subject": subject, "kind": "stream"})
+        return {"imports": [{"type": "stream", "account": op.b.public, "subject": "s", "token": token, **more}]}
+
+    for claims, reason in (
+        (imports(issuer=nkeys.Key("A")), "not from the exporting account"),
+        (imports(importer=op.b), "for another account"),
+        (imports(subject="t"), "for another import"),
+        (imports(token="x"), "activation is invalid"),
+        (imports(to="a", local_subject="b"), "both to and local_subject"),
+        (imports(share=True), "has share"),
+        ({"mappings": {"a": [{"subject": "b", "weight": 50}] * 2}}, "one destination twice"),
+        ({"exports": [{"type": "stream", "subject": each} for each in ("a.>", "a.b")]}, "contains another"),
+        ({"exports": [{"type": "stream", "subject": "a.*", "account_token_position": 1}]}, "not that of a *"),
+        ({"authorization": {"allowed_accounts": ["*"]}}, "no auth_users"),
+    ):
+        assert reason in op.push(node, op.a, **claims)
+    assert stored(op, node) == set()
+    exports = [{"type": "stream", "subject": "a.*", "account_token_position": 2}]
+    assert op.push(node, op.a, exports=exports, **imports()) == UPDATED
+
+
+def test_a_push_cannot_raise_storage_above_the_server_s(env, op):
+    node = op.start(env, 1)[0]
+    assert op.push(node, op.a, limits={"disk_storage": 2 << 20}) == UPDATED
+    node.reload(node.config_text.replace("jetstream {", "jetstream { max_file_store: 1MB,"))
+    assert "above the server's max_file_store" in op.push(node, op.b, limits={"disk_storage": 2 << 20})
+    assert op.push(node, op.a, limits={"disk_storage": 2 << 20}, revocations=REVOKE_ALL) == UPDATED
+
+
 def test_wrong_pushes_and_deletions_are_refused(env, op):
     node, now, stranger = op.start(env, 1)[0], int(time.time()), nkeys.Key("O")
     old = nkeys.account(op.key, op.a, issued=now - 100)

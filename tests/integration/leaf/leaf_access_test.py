@@ -279,6 +279,19 @@ def test_a_leaf_moves_to_an_advertised_node(env, programs):
     assert leaves.links(hubs[1])[0]["name"] == "edge"
 
 
+@pytest.mark.parametrize("programs", ["gannet-gannet", "gannet-nats", "nats-gannet"])
+def test_a_websocket_leaf_moves_to_an_advertised_node(env, programs):
+    ports, (above, below) = [servers.free_port() for _ in range(2)], programs.split("-")
+    texts = [listens(servers.free_port()) + f"websocket {{ listen: 127.0.0.1:{port}, no_tls: true }}" for port in ports]
+    hubs = leaves.cluster(env, "hub", texts, above)
+    reach(hubs[0].client(), hubs[1].client())
+    edge = start(env, "edge", dials(ports[0], scheme="ws"), below)
+    reach(edge.client(), hubs[1].client())
+    hubs[0].kill()
+    wait_links(hubs[1])
+    assert leaves.links(hubs[1])[0]["name"] == "edge"
+
+
 def test_advertise_no_advertise_and_min_version(env):
     port = servers.free_port()
     config = f"leafnodes {{ host: 127.0.0.1, port: {port}, min_version: 2.10.0\n %s }}"
@@ -394,3 +407,15 @@ def test_the_system_account_hears_of_links(env, program):
         client = sub.next(WAIT_S).json()["client"]
         assert (client["kind"], client["acc"], client["user"]) == ("Leafnode", "A", "a")
         assert "client_type" not in client
+
+
+@pytest.mark.parametrize("program", ["gannet", "nats"])
+def test_a_disconnect_event_counts_from_the_client_s_side(env, program):
+    hub = start(env, "hub", ACCOUNTS + "system_account: B", program)
+    sub = hub.login("b").sub("$SYS.ACCOUNT.A.DISCONNECT")
+    sub.client.flush()
+    with hub.login("a") as client:
+        client.pub("x", "abc")
+        client.flush()
+    event = sub.next(WAIT_S).json()
+    assert [(event[way]["msgs"], event[way]["bytes"]) for way in ("sent", "received")] == [(1, 3), (0, 0)]

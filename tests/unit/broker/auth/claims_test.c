@@ -180,7 +180,7 @@ static void what_cannot_be_honoured_is_refused_with_its_reason(void **state)
          NATS("user", ",\"times_location\":\"Europe/Nowhere\","
                       "\"times\":[{\"start\":\"08:00:00\",\"end\":\"09:00:00\"}]"),
          "times_location"},
-        {'A', 'U', NATS("user", ",\"allowed_connection_types\":[\"FAX\"]"), "connection type"},
+        {'A', 'U', NATS("user", ",\"allowed_connection_types\":[\"FAX\"]"), NULL},
         {'A', 'U', NATS("user", ",\"proxy_required\":true"), "proxy"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
