@@ -163,8 +163,8 @@ static struct history_term point(const struct history_witness *w, size_t i)
     return i < w->count ? w->terms[i] : (struct history_term){w->index, w->term, 0};
 }
 
-/* In one history terms never fall, a term has one first command, and a leader has every entry that
- * was committed in its own term or an earlier one. */
+/* In one history terms never fall, a term has one first entry and one first command, and a leader
+ * has every entry that was committed in its own term or an earlier one. */
 static bool disproves(const struct history_facts *a, const struct history_facts *b)
 {
     for (size_t i = 0; i <= a->witness.count; i++) {
@@ -172,7 +172,7 @@ static bool disproves(const struct history_facts *a, const struct history_facts 
         for (size_t k = 0; k <= b->witness.count; k++) {
             struct history_term y = point(&b->witness, k);
             bool firsts = i < a->witness.count && k < b->witness.count && x.term == y.term;
-            if (firsts && (x.index != y.index || x.hash != y.hash)) return true;
+            if (firsts && (x.index != y.index || ids_differ(x.hash, y.hash))) return true;
             if (x.index <= y.index && x.term > y.term) return true;
         }
     }

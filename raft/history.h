@@ -43,11 +43,11 @@ struct history_record {
 struct history_witness {
     log_index index; /* The newest entry that the node has applied. */
     log_term term;
-    /* The first command entry of each recent term, oldest first. */
+    /* The first entry of each recent term, oldest first. */
     struct history_term {
         log_index index;
         log_term term;
-        uint64_t hash;
+        uint64_t hash; /* Of the term's first command; 0: not known. */
     } terms[HISTORY_TERMS];
     uint8_t count;
 };

@@ -28,17 +28,22 @@ static void write_run(struct env_job *job)
 
 static void write_witness(struct node *n);
 
-static log_term newest_term(const struct history_witness *w)
+static struct history_term newest_term(const struct history_witness *w)
 {
-    return w->count == 0 ? 0 : w->terms[w->count - 1].term;
+    return w->count == 0 ? (struct history_term){0} : w->terms[w->count - 1];
 }
 
-/* The first command of a term is the best proof, so it is written at once. */
+static bool has_unwritten_term(const struct node_history *h)
+{
+    struct history_term ours = newest_term(&h->witness), written = newest_term(&h->writing);
+    return ours.term != written.term || ours.hash != written.hash;
+}
+
+/* The beginning of a term is the best proof, so it is written at once. */
 static void write_if_due(struct node *n)
 {
     const struct node_history *h = &n->history;
-    bool due = env_mono(n->o.env).ns >= h->write_due.ns ||
-               newest_term(&h->writing) != newest_term(&h->witness);
+    bool due = env_mono(n->o.env).ns >= h->write_due.ns || has_unwritten_term(h);
     if (due && n->o.clustered && !n->stopping) write_witness(n);
 }
 
@@ -53,9 +58,7 @@ static void write_witness(struct node *n)
 {
     struct node_history *h = &n->history;
     if (h->busy) return;
-    if (h->writing.index == h->witness.index &&
-        newest_term(&h->writing) == newest_term(&h->witness))
-        return;
+    if (h->writing.index == h->witness.index && !has_unwritten_term(h)) return;
     if (h->worker == NULL) h->worker = n->o.env->ops->worker_new(n->o.env, "witness");
     h->busy = true;
     h->write_due.ns = env_mono(n->o.env).ns + WITNESS_NS;
@@ -73,7 +76,7 @@ int node_history_open(struct node *n, const char *log_dir)
     /* In a copy that was made file by file, the witness may be newer than the log. */
     if (h->witness.index > group_log_end(n->group, &last_term))
         h->witness = (struct history_witness){0};
-    h->command_term = at.term;
+    h->entry_term = h->command_term = at.term;
     node_history_applied(n, at.index, at.term, (struct slice){0});
     h->writing = h->witness;
     return rc;
@@ -100,14 +103,21 @@ static void note_use(struct node *n)
     group_history_store(n->group, &f);
 }
 
-static void note_term(struct node_history *h, log_index index, log_term term, struct slice payload)
+static void note_term(struct node_history *h, log_index index, log_term term)
+{
+    struct history_witness *w = &h->witness;
+    h->entry_term = term;
+    if (newest_term(w).term >= term) return; /* The log is replayed. */
+    if (w->count == HISTORY_TERMS) memmove(w->terms, w->terms + 1, --w->count * sizeof *w->terms);
+    w->terms[w->count++] = (struct history_term){.index = index, .term = term};
+}
+
+static void note_first_command(struct node_history *h, log_term term, struct slice payload)
 {
     struct history_witness *w = &h->witness;
     h->command_term = term;
-    if (newest_term(w) >= term) return; /* The log is replayed. */
-    if (w->count == HISTORY_TERMS) memmove(w->terms, w->terms + 1, --w->count * sizeof *w->terms);
-    w->terms[w->count++] =
-        (struct history_term){index, term, XXH3_64bits(payload.at, payload.bytes)};
+    if (newest_term(w).term == term)
+        w->terms[w->count - 1].hash = XXH3_64bits(payload.at, payload.bytes);
 }
 
 void node_history_applied(struct node *n, log_index index, log_term term, struct slice payload)
@@ -117,9 +127,10 @@ void node_history_applied(struct node *n, log_index index, log_term term, struct
         h->witness.index = index;
         h->witness.term = term;
     }
+    if (term > h->entry_term) note_term(h, index, term);
     if (payload.bytes == 0 || n->group == NULL) return;
     note_use(n);
-    if (term > h->command_term) note_term(h, index, term, payload);
+    if (term > h->command_term) note_first_command(h, term, payload);
     write_if_due(n);
 }
 

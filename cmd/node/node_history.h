@@ -13,6 +13,7 @@ struct node;
 
 struct node_history {
     struct history_witness witness;
+    log_term entry_term;        /* The term of the last applied entry. */
     log_term command_term;      /* The newest term whose first command lies behind this node. */
     struct read_index majority; /* Completes when a majority has answered. */
     uint32_t contested;         /* The generation that is refused then; 0: no read is under way. */

@@ -103,6 +103,7 @@ static void committed_entries_prove_a_difference(void **state)
         {{.witness = {20, 3, {{11, 3, 99}}, 1}}, false},
         {{.witness = {8, 2, {{3, 2, 1}}, 1}}, false},
         {{.witness = {90, 5, {{60, 5, 1}}, 1}}, false},
+        {{.witness = {11, 3, {{11, 3, 0}}, 1}}, false},
         {{.witness = {90, 3, {{11, 3, 98}}, 1}}, true},
         {{.witness = {90, 3, {{12, 3, 99}}, 1}}, true},
         {{.witness = {90, 4, {{40, 4, 1}}, 1}}, true},
