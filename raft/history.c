@@ -187,7 +187,16 @@ bool history_contradicts(const struct history_facts *a, const struct history_fac
 
 /* ---- the rule ---- */
 
-/* Of two forks into the same epoch, a used one comes first, then the one that kept more. */
+/* Returns true if both histories began with a fork, and neither continues the other. */
+static bool are_siblings(const struct history_facts *a, const struct history_facts *b)
+{
+    if (history_fork_of(&a->record, a->epoch) == NULL ||
+        history_fork_of(&b->record, b->epoch) == NULL)
+        return false;
+    return history_fork_from(a, b) == NULL && history_fork_from(b, a) == NULL;
+}
+
+/* Of two siblings, a used one comes first, then the one that kept more. */
 static bool comes_first(const struct history_facts *self, const struct history_facts *peer)
 {
     const struct history_fork *ours = history_fork_of(&self->record, self->epoch);
@@ -222,10 +231,11 @@ enum history_step history_step(const struct history_facts *self,
                                struct history_view view)
 {
     CHECK(history_forked(self, peer));
-    if (self->epoch < peer->epoch) return step_of_earlier(self, peer, view);
+    bool siblings = are_siblings(self, peer);
+    if (!siblings && self->epoch < peer->epoch) return step_of_earlier(self, peer, view);
     uint32_t ours = history_generation(&self->record, self->epoch);
     uint32_t theirs = history_generation(&peer->record, peer->epoch);
-    if (self->epoch == peer->epoch && comes_first(self, peer))
+    if (siblings && comes_first(self, peer))
         return ours > theirs ? HISTORY_REFUSED : HISTORY_CONTEST;
     return theirs > ours ? HISTORY_OUTRANKED : HISTORY_STAY;
 }

@@ -80,6 +80,21 @@ static void of_two_forks_into_one_epoch_exactly_one_comes_first(void **state)
     assert_int_equal(history_step(&far, &salvaged, view), HISTORY_REFUSED);
 }
 
+static void a_repeated_salvage_does_not_outrank_a_used_one(void **state)
+{
+    const struct history_view view = {0};
+    struct history_facts used = forked(7, 10, false), twice = forked(9, 10, false);
+    (void)state;
+    used.used = true;
+    twice.epoch = 3;
+    history_add_fork(&twice.record, (struct history_fork){.id = 5, .term = EPOCH_2, .epoch = 3});
+    assert_int_equal(history_step(&used, &twice, view), HISTORY_CONTEST);
+    assert_int_equal(history_step(&twice, &used, view), HISTORY_STAY);
+    used.record.refused = 3;
+    assert_int_equal(history_step(&used, &twice, view), HISTORY_REFUSED);
+    assert_int_equal(history_step(&twice, &used, view), HISTORY_OUTRANKED);
+}
+
 static void each_ancestor_finds_its_own_fork(void **state)
 {
     struct history_facts first = {.epoch = 1}, second = forked(7, 10, false),
@@ -145,6 +160,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_old_node_meets_a_fork),
         cmocka_unit_test(of_two_forks_into_one_epoch_exactly_one_comes_first),
+        cmocka_unit_test(a_repeated_salvage_does_not_outrank_a_used_one),
         cmocka_unit_test(each_ancestor_finds_its_own_fork),
         cmocka_unit_test(committed_entries_prove_a_difference),
         cmocka_unit_test(the_bytes_come_back_and_no_cut_decodes),
