@@ -180,7 +180,8 @@ struct hello cluster_hello(const struct cluster *c)
     h.history.process = c->process;
     h.history.epoch = h.epoch;
     /* A copy must not slip in while the original restarts. */
-    h.history.copy = c->routes_name_twin && !routes_list_self(c) && !h.history.works;
+    bool twin = c->routes_name_twin || c->refused_as_twin;
+    h.history.copy = twin && !routes_list_self(c) && !h.history.works;
     return h;
 }
 

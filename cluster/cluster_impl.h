@@ -49,6 +49,7 @@ struct cluster {
     uint64_t process; /* See struct history_facts. */
     struct conflicts conflicts;
     bool routes_name_twin; /* A configured route has led to another process of this node's store. */
+    bool refused_as_twin;  /* Without a link to any peer, it has been refused for such a process. */
     bool closing;
     bool urls_changed; /* A greeting in flight may carry outdated client URLs. */
     void (*closed)(void *ctx);

@@ -17,8 +17,8 @@ static const char *const texts[CONFLICT_KINDS] = {
                       "store. Stop the copy. To add it as a new member, give it its own name, "
                       "and " MOVE_ASIDE,
     [CONFLICT_IS_TWIN] = "refuses this node: another running node has the same store. Stop the one "
-                         "that is the copy. To add it as a new member, give it its own name, "
-                         "and " MOVE_ASIDE,
+                         "that is the copy; if that is the other, then restart this node. To add a "
+                         "copy as a new member, give it its own name, and " MOVE_ASIDE,
     [CONFLICT_DIVERGED] = "has committed other entries than this node: volumes were put back from "
                           "older copies. Choose the side whose data stays. Stop each node of the "
                           "other side, " MOVE_ASIDE ", and start it",

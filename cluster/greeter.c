@@ -337,6 +337,14 @@ static void on_accept(struct link *l, const struct hello *h)
 
 /* Needs no password. Whom we dialled has ours by now, and could do the same as a member; who dials
  * greets before he has anything to refuse, so that another's word counts for nothing. */
+static bool has_peer_up(struct cluster *c)
+{
+    for (struct cluster_peer *p = NULL; (p = cluster_peer_next(c, p)) != NULL;) {
+        if (p->up) return true;
+    }
+    return false;
+}
+
 static void on_refuse(struct link *l, const struct hello *h)
 {
     if (!l->dialed && !l->greeted) {
@@ -347,6 +355,7 @@ static void on_refuse(struct link *l, const struct hello *h)
     if (h->reason == REASON_SELF && l->route != NULL) routes_self(l->route);
     struct cluster *c = l->cluster;
     bool outdated = h->reason == REASON_OUTDATED && greeter_is_trusted(l);
+    if (h->reason == REASON_TWIN && l->dialed && !has_peer_up(c)) c->refused_as_twin = true;
     if (h->reason == REASON_TWIN || h->reason == REASON_ID_TAKEN) {
         char where[300];
         snprintf(where, sizeof where, "at %s", l->remote);

@@ -144,6 +144,7 @@ static void peer_up(struct peer *p)
     p->pub.judged = p->pub.bystander || p->cluster->bootstrap == NULL; /* else by its first view */
     p->interest_sent = p->interest_applied = p->first_bytes = 0;
     p->dead_told = false;
+    p->cluster->refused_as_twin = false;
     conflicts_end(p->cluster, p->pub.name);
     LOG(INF, "Cluster link to %s (%s) is up", p->pub.name, p->links[HELLO_CONTROL]->remote);
     cluster_turn(p->cluster);
