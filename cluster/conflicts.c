@@ -30,7 +30,8 @@ static const char *const texts[CONFLICT_KINDS] = {
                          "cluster works, and is refused. Stop it, " MOVE_ASIDE ", and start it",
     [CONFLICT_OUTRANKED] = "belongs to a cluster that works, and has refused the salvage or "
                            "failover of this one. Stop this node, " MOVE_ASIDE ", and start it. To "
-                           "keep this node's data instead, do that on each node of the other side",
+                           "keep this node's data instead, do that on each node of the other side; "
+                           "if one of those is gone, salvage this node again",
     [CONFLICT_WAITS] =
         "was salvaged, and this node has entries that it may lack, so this node "
         "keeps its store and serves nobody. To give them up, stop this node, " MOVE_ASIDE

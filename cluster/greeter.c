@@ -271,6 +271,17 @@ static void greeter_turn_down(struct link *l, const struct hello *h, struct hand
     c->o.on_other_history(c->o.ctx, &from);
 }
 
+/* An empty node belongs to the cluster that has refused this one, until the operator has emptied
+ * all nodes of that cluster. */
+static bool greeter_leaves_to_rival(struct cluster *c, const struct hello *h)
+{
+    char name[HANDSHAKE_NAME_BYTES + 1];
+    if (h->epoch != 0 || h->bystander || !conflicts_have(c, CONFLICT_OUTRANKED)) return false;
+    (void)snprintf(name, sizeof name, "%.*s", (int)h->name.bytes, h->name.at);
+    conflicts_end(c, name);
+    return conflicts_have(c, CONFLICT_OUTRANKED);
+}
+
 static void greeter_judge(struct link *l, const struct hello *h)
 {
     struct cluster *c = l->cluster;
@@ -287,6 +298,10 @@ static void greeter_judge(struct link *l, const struct hello *h)
     if (v.refuse == REASON_NONE && greeter_id_taken(c, p, h)) v.refuse = REASON_ID_TAKEN;
     if (v.refuse != REASON_NONE) {
         greeter_turn_down(l, h, v);
+        return;
+    }
+    if (greeter_leaves_to_rival(c, h)) {
+        greeter_refuse(l, REASON_EPOCH);
         return;
     }
     l->greeted = true;

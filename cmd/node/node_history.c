@@ -173,7 +173,7 @@ void node_history_describe(void *node, struct hello *h)
 
 bool node_history_refused_unused(struct node *n)
 {
-    return conflicts_have(n->cluster, CONFLICT_OUTRANKED) && !is_used(n);
+    return group_history(n->group)->rival.generation != 0 && !is_used(n);
 }
 
 /* ---- between members ---- */
@@ -326,6 +326,8 @@ static void meet_fork(struct node *n, const struct hello *peer)
     } else if (step == HISTORY_OUTRANKED) {
         kind = CONFLICT_OUTRANKED;
         note_rival(n, peer->name, generation, false);
+        /* The next start keeps the ports for clients and fronts closed. */
+        if (!is_used(n) && n->listen.open && n->o.restart != NULL) n->o.restart(n->o.ctx);
     } else if (step != HISTORY_STAY) {
         struct history_file f = *group_history(n->group);
         if (step == HISTORY_WAIT) note_rival(n, peer->name, generation, true);
@@ -350,6 +352,17 @@ void node_history_meet(void *node, const struct hello *peer)
     }
 }
 
+/* A stored conflict lasts while the rival is away, and across restarts. */
+static void recall_rival(struct node *n)
+{
+    const struct history_rival *rival = &group_history(n->group)->rival;
+    if (rival->waits) {
+        conflicts_note(n->cluster, text_of(rival->name), CONFLICT_WAITS);
+    } else if (node_history_refused_unused(n)) {
+        conflicts_note(n->cluster, text_of(rival->name), CONFLICT_OUTRANKED);
+    }
+}
+
 /* The operator has decided for this history once the rival is connected again, with an emptied
  * store. The fronts that have followed the rival must then come back. */
 static void check_rival(struct node *n)
@@ -360,8 +373,7 @@ static void check_rival(struct node *n)
     for (struct cluster_peer *p = NULL; (p = cluster_partner_next(n->cluster, p)) != NULL;) {
         if (strcmp(p->name, f.rival.name) == 0) back = p;
     }
-    if (back == NULL && f.rival.waits)
-        conflicts_note(n->cluster, text_of(f.rival.name), CONFLICT_WAITS);
+    if (back == NULL) recall_rival(n);
     if (back == NULL || conflicts_have(n->cluster, CONFLICT_KINDS)) return;
     if (f.rival.waits) {
         note_rival(n, text_of(f.rival.name), f.rival.generation, false);
@@ -381,6 +393,7 @@ void node_history_check(struct node *n)
 void node_history_start(struct node *n)
 {
     cluster_on(n->cluster, FRAME_HISTORY, take, n);
+    recall_rival(n);
 }
 
 void node_history_stop(struct node *n)
