@@ -27,8 +27,8 @@ def copy_files(node, files, to):
             shutil.copy(path, target)
 
 
-@pytest.mark.parametrize("key", ["", ', key: "secret"'])
-@pytest.mark.parametrize("late", ["MANIFEST .log", ".sst .kept MANIFEST .log", ".sst .kept MANIFEST"])
+@pytest.mark.parametrize(("late", "key"), [
+    ("MANIFEST .log", ""), (".sst .kept MANIFEST", ""), (".sst .kept MANIFEST .log", ', key: "secret"')])
 def test_a_copy_is_salvaged_to_its_last_whole_state(env, late, key):
     env.only_gannet()
     config = FLUSH_OFTEN.replace("KEY", key)

@@ -4,6 +4,7 @@ import contextlib
 import json
 import shutil
 import signal
+import socket
 import time
 from pathlib import Path
 
@@ -39,15 +40,36 @@ def salvage(node):
     assert done.returncode == 0, done
 
 
+def without_routes(node):
+    """The others dial this node, so it does not wait for them at its start."""
+    node.args = []
+    return node.monitored().join([])
+
+
+def skip_voter_wait(env, *nodes):
+    for node in nodes:
+        node.args += ["-c", env.file("no_wait.conf", "jetstream { voter_wait: 0 }")]
+
+
 def move_aside(node):
     node.kill()
     Path(node.store, "jetstream").rename(Path(node.store, "jetstream.old"))
     node.start(wait=False)
 
 
+def admits_clients(node):
+    with contextlib.suppress(ConnectionRefusedError), socket.create_connection((node.host, node.port)):
+        return True
+    return False
+
+
+def witnessed(node):
+    return int.from_bytes(Path(node.store, "jetstream/log/applied").read_bytes()[:8], "little")
+
+
 def whole(nodes, messages):
     for node in nodes:
-        eventually(lambda n=node: n.healthy() and n.messages(3) == messages, 60, f"{messages} messages on {node.name}")
+        eventually(lambda n=node: n.healthy() and n.messages() == messages, 60, f"{messages} messages on {node.name}")
         node.wait_for(lambda found: "split_cluster" not in found, "the end of the conflict")
 
 
@@ -58,15 +80,33 @@ def test_a_refused_salvage_stays_refused_and_serves_nobody(env):
     c.start(wait=False)
     reports(a, "while this cluster works, and is refused")
     reports(c, "has refused the salvage")
-    for node in a, b:  # Both logs still end at the fork, so only the stored refusal keeps them.
-        node.kill()
+    nodes.kill()  # All logs still end at the fork, so only the stored refusal decides.
+    reports(c.start(wait=False), "has refused the salvage")
+    new = env.server(name="n4", start=False).join([c]).start(wait=False)
+    new.wait_log("recovered without the other")
+    new.kill()
+    skip_voter_wait(env, a, b)
     Cluster([a, b]).start(wait=False)
     assert a.publish(2) == 5
-    assert not c.healthy() and not replaced(a) and not replaced(b)
-    with pytest.raises(OSError, match="refused"):
-        c.client()
+    assert not c.healthy() and not admits_clients(c) and not replaced(a) and not replaced(b)
     move_aside(c)
     whole(nodes, 5)
+
+
+def test_a_salvage_that_is_refused_late_closes_its_port_until_the_operator_chooses_it(env):
+    nodes = a, b, c = cluster(env)
+    c.stop()
+    assert a.publish() == 4
+    salvage(c)
+    Cluster([a, b]).send_signal(signal.SIGSTOP)
+    assert c.start().messages() == 3
+    Cluster([a, b]).send_signal(signal.SIGCONT)
+    eventually(lambda: not admits_clients(c), 30, "the closed port", every=0.1)
+    reports(c, "has refused the salvage")
+    Cluster([a, b]).kill()
+    for node in a, b:
+        move_aside(node)
+    whole(nodes, 3)
 
 
 def test_a_front_follows_the_cluster_that_has_refused_a_salvage(env):
@@ -95,7 +135,7 @@ def test_old_nodes_with_later_entries_wait_for_the_operator(env, keep):
     a.publish(4)
     Cluster([a, b]).kill()
     salvage(c)
-    assert c.start().publish() == 4
+    assert without_routes(c).start().publish() == 4
     for node in a, b:
         reports(node.start(wait=False), "keeps its store and serves nobody")
     reports(c, "has another history")
@@ -133,7 +173,7 @@ def test_of_two_salvages_the_unused_one_is_refused(env):
     nodes.kill()
     salvage(a)
     salvage(b)
-    assert a.start().publish() == 4
+    assert without_routes(a).start().publish() == 4
     reports(b.start(wait=False), "has refused the salvage")
     reports(a, "is refused")
     c.start(wait=False)
@@ -141,17 +181,22 @@ def test_of_two_salvages_the_unused_one_is_refused(env):
     whole(nodes, 4)
 
 
-def test_a_newer_volume_beside_a_cluster_of_old_copies_keeps_its_messages(env):
+@pytest.mark.parametrize("new_term", [False, True])
+def test_a_newer_volume_beside_a_cluster_of_old_copies_keeps_its_messages(env, new_term):
     nodes = a, b, c = cluster(env)
-    nodes.kill()
+    if new_term:
+        nodes.kill()
     for node in a, b:
         shutil.copytree(node.store, f"{node.folder}/copy")
-    nodes.start().wait_jetstream()[2].publish(2)
+    if new_term:
+        nodes.start().wait_jetstream()
+    c.publish()  # Without a new term, the next leader's first entry takes the place of this one.
+    eventually(lambda: witnessed(c) == c.metric("nats_gannet_raft_applied"), 10, "the witness")
     nodes.kill()
     for node in a, b:
         node.wipe()
         shutil.copytree(f"{node.folder}/copy", node.store, dirs_exist_ok=True)
-        node.args += ["-c", env.file("no_wait.conf", "jetstream { voter_wait: 0 }")]
+    skip_voter_wait(env, a, b)
     Cluster([a, b]).start(wait=False)
     assert a.publish(5) == 8
     c.start(wait=False)
@@ -160,21 +205,24 @@ def test_a_newer_volume_beside_a_cluster_of_old_copies_keeps_its_messages(env):
     c.stop()
     salvage(c)
     c.args = []
-    assert c.start().messages() == 5
+    assert c.start().messages() == 4
 
 
-def test_a_copy_displaces_no_member_not_even_during_its_restart(env):
+@pytest.mark.parametrize("routes", [3, 2], ids=["routes to all", "routes to the others"])
+def test_a_copy_displaces_no_member_not_even_during_its_restart(env, routes):
     nodes = a, _, c = cluster(env)
     c.stop()
     copy = env.server(name="copy", start=False).monitored()
     copy.name = c.name
     shutil.copytree(c.store, copy.store, dirs_exist_ok=True)
+    copy.join(nodes[:routes])
     c.start().wait_jetstream()
     for _ in range(2):  # The copy's start count passes the original's.
         copy.kill()
-        reports(copy.join(nodes).start(wait=False), "another running node has the same")
+        reports(copy.start(wait=False), "another running node has the same")
     reports(a, "n3 is refused")
-    reports(c, "n3 is refused")
+    if routes == len(nodes):
+        reports(c, "n3 is refused")
     c.kill()
     a.wait_for(lambda found: "node_down" in found, "the absence")
     time.sleep(2)  # The copy dials every second.
@@ -212,7 +260,7 @@ def test_a_node_that_differs_repairs_itself_on_a_quiet_cluster(env):
     assert odd.start().messages() < damage.MESSAGES
     nodes[0].api("STREAM.MSG.DELETE.S", {"seq": 700, "no_erase": True})
     odd.wait_log("(STATE-DIFFERS)", 30)
-    eventually(lambda: odd.messages(3) == damage.MESSAGES - 1, 60, "the repair")
+    eventually(lambda: odd.messages() == damage.MESSAGES - 1, 60, "the repair")
     assert [Path(folder, "salvaged").exists() for folder in damage.quarantined(odd)] == [True]
 
 
@@ -224,7 +272,7 @@ def test_a_cluster_of_a_release_is_upgraded_and_then_salvaged(env, release):
     eventually(lambda: len({node.metric("nats_gannet_raft_applied") for node in nodes}) == 1, 10, "equal logs")
     nodes.kill()
     salvage(c)
-    assert c.start().publish() == 7
+    assert without_routes(c).start().publish() == 7
     nodes[:2].start(wait=False)
     whole(nodes, 7)
 
@@ -233,6 +281,6 @@ def test_a_store_that_a_release_salvaged_grows_again_after_the_upgrade(env, rele
     nodes = _, _, c = cluster(env, release.binary)
     nodes.kill()
     salvage(c)
-    c.start().restart(env.binary)
+    without_routes(c).start().restart(env.binary)
     others = [joining(env, name, [c]).wait_jetstream() for name in ("n4", "n5")]
     assert others[0].publish() == 4
