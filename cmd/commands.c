@@ -6,6 +6,7 @@
 
 #include "cmd/common/systemd.h"
 #include "cmd/common/version.h"
+#include "cmd/conf/conf_keys.h"
 #include "cmd/flags.h"
 #include "cmd/ocis/ocis.h"
 #include "cmd/program.h"
@@ -138,10 +139,11 @@ static const struct command {
 
 static int show_help(const struct flags *f)
 {
-    flags_usage(stdout, f->program);
-    printf("\nCommands (COMMAND --help tells more):\n");
+    printf("\nUsage: %s [options]\n       %s COMMAND\n", f->program, f->program);
+    printf("\nCommands (`%s help COMMAND` tells more):\n", f->program);
     for (const struct command *c = command_rows; c < ARRAY_END(command_rows); c++)
         printf("    %-12s %s\n", c->name, c->summary);
+    flags_usage(stdout);
     printf("\n");
     return 0;
 }
@@ -154,7 +156,9 @@ static int send_signal(const struct flags *f)
 
 static int run_command(const struct flags *f)
 {
+    struct text meant = {0};
     for (const struct command *c = command_rows; c < ARRAY_END(command_rows); c++) {
+        conf_keys_suggest(text_of(f->command), text_of(c->name), &meant);
         if (strcmp(c->name, f->command) != 0) continue;
         if (c->tool == NULL) return c->run(f);
         if (f->action == FLAGS_TEST) return refuse(f, "-t checks settings and runs no command");
@@ -162,12 +166,18 @@ static int run_command(const struct flags *f)
         return c->tool(f->command_argc - 1, f->command_argv + 1);
     }
     fprintf(stderr, "%s: unrecognized command: \"%s\"\n", f->program, f->command);
+    if (meant.bytes != 0) fprintf(stderr, "Did you mean %s?\n", meant.at);
     return EXIT_USAGE;
 }
 
 int commands_main(int argc, char **argv)
 {
     static struct flags f;
+    static char help[] = "--help";
+    if (argc == 3 && strcmp(argv[1], "help") == 0) {
+        argv[1] = argv[2];
+        argv[2] = help;
+    }
     if (flags_parse(argc, argv, &f) != 0) {
         fprintf(stderr, "%s: %s\n%s --help lists the options\n", f.program, f.error, argv[0]);
         return EXIT_USAGE;

@@ -192,9 +192,8 @@ int flags_apply(const struct flags *f, struct conf *c)
     return 0;
 }
 
-void flags_usage(FILE *to, const char *program)
+void flags_usage(FILE *to)
 {
-    fprintf(to, "\nUsage: %s [options]\n       %s COMMAND\n", program, program);
     for (const struct flag *flag = flag_rows; flag < ARRAY_END(flag_rows); flag++) {
         int column = 0;
         if (flag->group != NULL) fprintf(to, "\n%s:\n", flag->group);

@@ -46,5 +46,5 @@ NODISCARD int flags_parse(int argc, char **argv, struct flags *f);
 NODISCARD int flags_parse_rest(struct flags *f);
 /* Puts the values over what the config has. As conf_set. */
 NODISCARD int flags_apply(const struct flags *f, struct conf *c);
-void flags_usage(FILE *to, const char *program);
+void flags_usage(FILE *to);
 void flags_usage_tls(FILE *to, const char *program);

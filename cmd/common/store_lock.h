@@ -1,5 +1,5 @@
-/* store_lock.h - keeps a second node or a tool away from a store that is in use. Whoever opens a
- * node's store takes this lock first.
+/* store_lock.h - keeps a second node or a tool away from a store that is in use. A program that
+ * opens a node's store takes this lock first.
  *
  * RocksDB's own lock comes too late: a start may rewrite the key file before it, and RocksDB
  * renames and deletes its own log files even if it then fails to get the lock. */

@@ -456,22 +456,23 @@ size_t conf_keys_distance(struct text a, struct text b)
     return row[b.bytes];
 }
 
+void conf_keys_suggest(struct text typed, struct text known, struct text *best)
+{
+    size_t distance = conf_keys_distance(typed, known);
+    /* With two of three letters changed, it is another word. */
+    if (distance > 3 || distance > (typed.bytes + 2) / 3 || distance >= typed.bytes) return;
+    if (best->bytes == 0 || distance < conf_keys_distance(typed, *best)) *best = known;
+}
+
 struct text conf_keys_nearest(const char *section, const char *name)
 {
-    struct text wanted = text_of(name), best = {0};
-    size_t best_distance = (wanted.bytes + 2) / 3; /* two of three letters changed are another word */
-    if (best_distance > 3) best_distance = 3;
+    struct text best = {0};
     for (const struct conf_key *k = conf_keys; k < ARRAY_END(conf_keys); k++) {
         if (!conf_keys_in(k, section) || k->effect == CONF_REFUSED) continue;
-        for (struct text names = text_of(k->names); names.at != NULL;) {
-            struct text t = text_cut(&names, '|');
-            size_t d = conf_keys_distance(wanted, t);
-            if (d > best_distance || (d == best_distance && best.bytes != 0)) continue;
-            best = t;
-            best_distance = d;
-        }
+        for (struct text names = text_of(k->names); names.at != NULL;)
+            conf_keys_suggest(text_of(name), text_cut(&names, '|'), &best);
     }
-    return best_distance < wanted.bytes ? best : (struct text){0};
+    return best;
 }
 
 const char *conf_keys_name(const struct conf_key *k, struct arena *a)

@@ -54,6 +54,8 @@ bool conf_keys_in(const struct conf_key *k, const char *section);
 const struct conf_key *conf_keys_find(const char *section, const char *name);
 /* The known key that looks most like it, or no bytes. */
 struct text conf_keys_nearest(const char *section, const char *name);
+/* Makes `known` the best suggestion if `typed` may be a misspelling of it, and is nearer to it. */
+void conf_keys_suggest(struct text typed, struct text known, struct text *best);
 /* Returns how many letters differ between two names. */
 size_t conf_keys_distance(struct text a, struct text b);
 /* The first of its names. */

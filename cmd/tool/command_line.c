@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/conf/conf_keys.h"
 #include "store/base/check.h"
 
 #define HELP_COLUMN 22
 #define COLUMNS 100
+#define FLAG_BYTES 64 /* More than any flag has. */
 
 static void print_option(FILE *to, const struct command_line_option *o)
 {
@@ -31,6 +33,7 @@ static void print_help(FILE *to, const struct command_line *c)
         connects |= o->login != NULL;
     }
     if (connects) tool_options_help(to);
+    (void)fprintf(to, "Example: %s %s\n", c->tool, c->example);
 }
 
 static bool store(const struct command_line_option *o, const char *value)
@@ -59,6 +62,46 @@ static int take(const struct command_line_option *o, int count, char **words)
     return count > 1 && store(o, words[1]) ? 2 : 0;
 }
 
+/* Returns the number of words that the first option takes, or 0 if there is an error. */
+static int take_next(const struct command_line *c, int count, char **words)
+{
+    char flag[FLAG_BYTES];
+    char *pair[] = {words[0], count > 1 ? words[1] : NULL};
+    char *equals = words[0][0] == '-' ? strchr(words[0], '=') : NULL;
+    int taken = 0;
+    if (words[0][0] == '-') {
+        (void)snprintf(flag, sizeof flag, "%.*s", (int)strcspn(words[0], "="), words[0]);
+        if (strcmp(flag, "-s") == 0) (void)snprintf(flag, sizeof flag, "--server");
+        pair[0] = flag;
+    }
+    if (equals != NULL) pair[1] = equals + 1;
+    for (size_t i = 0; i < c->count && taken == 0; i++)
+        taken = take(&c->options[i], pair[1] == NULL ? 1 : 2, pair);
+    return equals == NULL ? taken : taken == 2;
+}
+
+/* Prints the option that the word may be a misspelling of. */
+static void suggest(const struct command_line *c, struct text word)
+{
+    char meant[FLAG_BYTES];
+    struct text best = {0};
+    for (const struct command_line_option *o = c->options; o < c->options + c->count; o++) {
+        struct text flag = text_of(o->flag);
+        if (o->login == NULL && o->flag[0] == '-')
+            conf_keys_suggest(text_trim(word, "-"), text_trim(flag, "-"), &best);
+    }
+    (void)snprintf(meant, sizeof meant, "--%.*s", (int)best.bytes, best.bytes != 0 ? best.at : "");
+    for (size_t i = 0; i < c->count && best.bytes == 0; i++) {
+        struct text prefix = text_of(c->options[i].flag);
+        if (c->options[i].login == NULL || !text_starts(word, prefix)) continue;
+        tool_options_suggest((struct text){word.at + prefix.bytes, word.bytes - prefix.bytes},
+                             &best);
+        if (best.bytes != 0) (void)snprintf(meant, sizeof meant, "%s%s", prefix.at, best.at);
+    }
+    if (best.bytes != 0 && !text_equal(word, text_of(meant)))
+        (void)fprintf(stderr, "Did you mean %s?\n", meant);
+}
+
 bool command_line_read(const struct command_line *c, int argc, char **argv)
 {
     for (int at = 0, taken = 0; at < argc; at += taken) {
@@ -66,15 +109,14 @@ bool command_line_read(const struct command_line *c, int argc, char **argv)
             print_help(stdout, c);
             exit(0);
         }
-        taken = 0;
-        for (size_t i = 0; i < c->count && taken == 0; i++) {
-            taken = take(&c->options[i], argc - at, argv + at);
-        }
+        taken = take_next(c, argc - at, argv + at);
         if (taken != 0) continue;
         /* What follows = or : may be a password. */
+        const struct text word = {argv[at], strcspn(argv[at], "=:")};
         (void)fprintf(stderr,
                       "%s: \"%.*s\" is unknown, repeated or lacks a value that fits; see --help\n",
-                      c->tool, (int)strcspn(argv[at], "=:"), argv[at]);
+                      c->tool, (int)word.bytes, word.at);
+        if (argv[at][0] == '-') suggest(c, word);
         return false;
     }
     return true;

@@ -38,9 +38,11 @@ struct command_line {
     const char *usage; /* The lines of the help above the options. */
     const struct command_line_option *options;
     size_t count;
+    const char *example; /* The words after the tool's name. */
 };
 
-/* Returns false after it has printed an error. For --help it prints the help and exits. */
+/* Takes --flag=value too, and -s for --server. Returns false after it has printed an error. For
+ * --help it prints the help and exits. */
 bool command_line_read(const struct command_line *c, int argc, char **argv);
 /* Prints the reason and the help to standard error. Returns false. */
 bool command_line_refuse(const struct command_line *c, const char *why);

@@ -59,7 +59,8 @@ static bool read_words(struct doctor *d, int argc, char **argv)
         {"--", .login = &d->login},
     };
     /* clang-format on */
-    const struct command_line line = {d->login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {d->login.name, usage, options, ARRAY_COUNT(options),
+                                      "http://node1:8222"};
     if (!command_line_read(&line, argc, argv)) return false;
     for (size_t i = 0; i < d->ignore.count; i++) {
         size_t c = condition_named(d->ignore.at[i]);

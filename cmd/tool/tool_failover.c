@@ -69,7 +69,8 @@ int tool_failover(int argc, char **argv)
          .on = &back},
     };
     /* clang-format on */
-    const struct command_line line = {"gannet failover", usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {"gannet failover", usage, options, ARRAY_COUNT(options),
+                                      "--store /var/lib/gannet"};
     if (!command_line_read(&line, argc, argv)) return EXIT_USAGE;
     if (store == NULL && !command_line_refuse(&line, "give --store")) return EXIT_USAGE;
     struct env *env = env_uv_new();

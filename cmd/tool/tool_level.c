@@ -48,7 +48,8 @@ int tool_level(int argc, char **argv)
     static struct tool_client client;
     struct tool_login login = {.name = "gannet raise-level"};
     const struct command_line_option option = {"--", .login = &login};
-    const struct command_line line = {login.name, usage, &option, 1};
+    const struct command_line line = {login.name, usage, &option, 1,
+                                      "-s nats://node1:4222 --user admin"};
     if (!command_line_read(&line, argc, argv) || !tool_options_finish(&login, true))
         return EXIT_USAGE;
     if (login.url == NULL) return fail("give --server; see --help", TEXT(""));

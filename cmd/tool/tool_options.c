@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cmd/common/variable.h"
+#include "cmd/conf/conf_keys.h"
 #include "store/base/arena.h"
 #include "store/base/codec/url.h"
 #include "store/base/file.h"
@@ -66,6 +67,13 @@ int tool_options_take(struct tool_login *l, const char *prefix, int count, char 
     return 0;
 }
 
+void tool_options_suggest(struct text name, struct text *best)
+{
+    conf_keys_suggest(name, TEXT("tlsfirst"), best);
+    for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++)
+        conf_keys_suggest(name, text_of(row->flag), best);
+}
+
 bool tool_options_reads(struct text variable)
 {
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
@@ -78,7 +86,8 @@ bool tool_options_reads(struct text variable)
 
 void tool_options_help(FILE *to)
 {
-    (void)fputs("Address and login; a flag wins over a variable:\n", to);
+    (void)fputs("Address and login; a flag wins over a variable, and -s is short for --server:\n",
+                to);
     for (const struct option_row *row = option_rows; row < ARRAY_END(option_rows); row++) {
         (void)fprintf(to, "  --%s %-*s %s\n%23s%s", row->flag, 17 - (int)strlen(row->flag),
                       row->value, row->help, "", row->gannet_variable);

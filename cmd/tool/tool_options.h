@@ -26,6 +26,8 @@ struct tool_login {
 /* Takes an option such as PREFIXcreds from the start of `words`, which has `count` elements.
  * Returns the number of words taken, which is 0 for any other option. */
 int tool_options_take(struct tool_login *l, const char *prefix, int count, char **words);
+/* Calls conf_keys_suggest for each option. The names have no prefix. */
+void tool_options_suggest(struct text name, struct text *best);
 /* Fills in what the flags have left open, from the named context and, if `environment` is true,
  * from the weaker sources. Returns false after it has printed an error. */
 bool tool_options_finish(struct tool_login *l, bool environment);

@@ -35,7 +35,8 @@ static bool read_words(struct policy_words *w, int argc, char **argv)
         {"--", .login = &w->login},
     };
     /* clang-format on */
-    const struct command_line line = {w->login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {w->login.name, usage, options, ARRAY_COUNT(options),
+                                      "http://node1:8222 --try gannet.conf"};
     if (!command_line_read(&line, argc, argv)) return false;
     return (w->file != NULL) + (w->profile != NULL) + w->json <= 1 ||
            command_line_refuse(&line, "give only one of --try, --profile and --json");

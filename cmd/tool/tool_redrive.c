@@ -201,7 +201,8 @@ static bool read_words(struct job *j, int argc, char **argv)
         {"--", .login = &j->login},
     };
     /* clang-format on */
-    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options),
+                                      "DEAD --origin main-queue --dry-run -s nats://node1:4222"};
     if (!command_line_read(&line, argc, argv)) return false;
     const char *wrong = check_choices(j);
     if (wrong != NULL) return command_line_refuse(&line, wrong);

@@ -60,7 +60,8 @@ int tool_resume(int argc, char **argv)
         {"--account", "NAME", "its account, for a user of the system account", .text = &account},
         {"--", .login = &login},
     };
-    const struct command_line line = {login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {login.name, usage, options, ARRAY_COUNT(options),
+                                      "--stream main-queue -s nats://node1:4222"};
     if (!command_line_read(&line, argc, argv) || !tool_options_finish(&login, true))
         return EXIT_USAGE;
     if (stream == NULL || login.url == NULL) return fail(TEXT("give --stream and --server"));

@@ -347,7 +347,7 @@ static bool read_words(struct salvage_job *j, int argc, char **argv, const char 
         {"--key-file", "FILE", COMMAND_LINE_KEY_HELP, .text = &j->key_file},
     };
     /* clang-format on */
-    const struct command_line line = {"gannet salvage", usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {"gannet salvage", usage, options, ARRAY_COUNT(options), "--store /var/lib/gannet"};
     if (!command_line_read(&line, argc, argv)) return false;
     return *dir != NULL || command_line_refuse(&line, "give --store");
 }

@@ -383,7 +383,8 @@ static bool read_words(struct job *j, int argc, char **argv)
         {"--", .login = backs_up ? &j->login : NULL},
     };
     /* clang-format on */
-    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options),
+                                      "--dir /var/backups/gannet --keep 7 -s nats://node1:4222"};
     int skipped = backs_up ? 0 : 1;
     if (!command_line_read(&line, argc - skipped, argv + skipped)) return false;
     if (j->dir == NULL) return command_line_refuse(&line, "give --dir");

@@ -414,7 +414,8 @@ static bool read_words(struct restore_job *j, int argc, char **argv)
         {"--", .login = &j->login},
     };
     /* clang-format on */
-    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {j->login.name, usage, options, ARRAY_COUNT(options),
+                                      "--dir /var/backups/gannet --dry-run -s nats://node1:4222"};
     if (!command_line_read(&line, argc, argv) || !tool_options_finish(&j->login, true))
         return false;
     if (j->as != NULL && (j->streams.count != 1 || !fields_name_valid(text_of(j->as))))

@@ -216,7 +216,7 @@ static bool read_words(struct job *j, int argc, char **argv)
         {"--to-", .login = &im->to.login},
     };
     /* clang-format on */
-    const struct command_line line = {im->to.login.name, usage, options, ARRAY_COUNT(options)};
+    const struct command_line line = {im->to.login.name, usage, options, ARRAY_COUNT(options), "--from nats://old:4222 --to nats://node1:4222 --dry-run"};
     if (!command_line_read(&line, argc, argv) ||
         !finish_login(&im->from.login, "GANNET_IMPORT_FROM", false) ||
         !finish_login(&im->to.login, "GANNET_IMPORT_TO", !j->dry_run))

@@ -149,3 +149,51 @@ def test_a_tool_takes_each_option_of_its_help(env, tool):
     refused = run(env, tool, *words, "--pasword=secret")
     assert refused.returncode == (3 if tool == "doctor" else 1)
     assert '"--pasword" is unknown' in refused.stderr
+
+
+TOOLS = ["backup", "restore", "doctor", "import", "policy", "redrive", "resume", "raise-level", "salvage", "failover"]
+
+
+@pytest.mark.parametrize("tool", TOOLS)
+def test_a_tool_takes_the_example_of_its_help(env, tool):
+    env.only_gannet()
+    text = run(env, "help", tool).stdout
+    assert text == run(env, tool, "--help").stdout
+    words = re.search(f"^Example: gannet ({tool} .+)", text, re.MULTILINE)[1].split()
+    assert run(env, *words, "--help").returncode == 0
+
+
+def test_a_value_may_follow_an_equals_sign(env, node):
+    folder, url = Path(env.folder, "a=b"), backups.url(node)
+    for words in (["-s", url], [f"-s={url}"], [f"--server={url}"]):
+        done = run(env, "backup", f"--dir={folder}", *words)
+        assert done.returncode == 0, done
+    assert folder.is_dir()
+    refused = run(env, "restore", "--dir=x", "--dry-run=false", "-s", url)
+    assert (refused.returncode, '"--dry-run" is unknown' in refused.stderr) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("line", "meant"),
+    [
+        ("bakup", "backup"),
+        ("restore --dryrun", "--dry-run"),
+        ("restore -dir x", "--dir"),
+        ("backup --pasword=secret", "--password"),
+        ("import --from-cred x", "--from-creds"),
+        ("backup --keep x", None),
+        ("backup --nothing-like-it", None),
+    ],
+)
+def test_a_misspelt_word_gets_a_suggestion(env, line, meant):
+    env.only_gannet()
+    done = run(env, *line.split())
+    assert done.returncode == 1
+    assert re.findall(r"Did you mean (.*)\?", done.stderr) == ([meant] if meant else [])
+    assert "secret" not in done.stderr
+
+
+def test_the_help_begins_with_the_commands(env):
+    env.only_gannet()
+    text = run(env, "--help").stdout
+    assert text.index("    doctor ") < text.index("Server Options:")

@@ -124,7 +124,7 @@ static void every_flag_of_the_usage_is_taken(void **state)
     size_t bytes = 0, seen = 0;
     (void)state;
     FILE *f = open_memstream(&text, &bytes);
-    flags_usage(f, "nats-server");
+    flags_usage(f);
     fclose(f);
     for (char *at = text; (at = strstr(at, "\n    -")) != NULL; seen++) {
         char command[128];
