@@ -277,6 +277,7 @@ void unacked_stray(struct unacked *u, const struct unacked_stray *stray)
     w->stray = w->shared = true;
     w->used = env_mono(u->all->env);
     worker_heard(w, stray->cseq);
+    w->current = stray->current;
     if (!stray->current) return;
     w->acked = stray->cseq;
     if (!stray->in_progress || w->sent == 0) w->sent = stray->delivered_cseq;

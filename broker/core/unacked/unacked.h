@@ -80,6 +80,7 @@ void unacked_reported(struct unacked *u, struct text payload);
 
 struct unacked_look {
     bool extends;        /* The consumer has gannet.extend_ack_wait. */
+    bool acks_all;       /* An ack also stands for all earlier deliveries. */
     uint64_t floor_cseq; /* The consumer has settled all deliveries up to this one. */
     /* The result: each waiting delivery has a stream sequence in this range. Empty if last is 0. */
     stream_seq first, last;

@@ -18,6 +18,7 @@ struct listed_worker {
     bool shared; /* It stands for several workers, which have no common order. */
     bool disputed;
     bool stray;     /* It has no runs, and stands for the strays of its sender. */
+    bool current;   /* Its last stray was the ack of a pending delivery, not of a duplicate. */
     bool gone;      /* Its sender is freed, so its runs count for nothing. */
     bool slowed;    /* A rate limit has paused it before the last look. */
     uint64_t left;  /* The sum of its runs' `left`. */
@@ -68,7 +69,7 @@ struct unacked {
     struct reported_run *reported; /* The first `reported_sorted` are sorted and disjoint. */
     size_t reported_count, reported_sorted, reported_max;
     uint64_t stray_after, stray_last; /* The unlisted deliveries that wait because of strays. */
-    uint64_t floor_cseq;
+    uint64_t floor_cseq, looked_floor_cseq; /* At the last look, and at the one before it. */
     struct mono looked;
     struct text head; /* Of a foreign list: the ack subject without its numbers. */
 };

@@ -79,6 +79,11 @@ static void look_at_worker(struct listed_worker *w, struct unacked_look *look, s
     struct unacked *u = w->list;
     w->from = look->extends ? unacked_worker_lowest(w) : UNACKED_NOTHING_WAITS;
     w->after = w->stray || w->from == UNACKED_NOTHING_WAITS ? w->from : w->turn;
+    /* A worker may have settled duplicates in its queue, so its own acks show its position better
+     * than the ack floor. But they may stand for several deliveries, or go to another node. */
+    if ((look->acks_all || w->acked == 0) && w->from <= look->floor_cseq)
+        w->from = look->floor_cseq + 1;
+    if (w->current && w->after <= u->looked_floor_cseq) w->after = u->looked_floor_cseq + 1;
     w->slowed = sender_was_slowed(w->sender, u->looked);
     memmove(w->lowest + 1, w->lowest, sizeof w->lowest - sizeof w->lowest[0]);
     w->lowest[0] = 0;
@@ -111,8 +116,7 @@ static void look_at_runs(struct unacked *u, struct unacked_look *look)
         if (unacked_run_last(run) > w->after ||
             (w->slowed && unacked_run_may_extend(run, u->looked)))
             include(look, run->low, run->high);
-        if (w->turn == 0)
-            w->turn = first_open(run, w->from > u->floor_cseq ? w->from : u->floor_cseq + 1);
+        if (w->turn == 0) w->turn = first_open(run, w->from);
     }
 }
 
@@ -120,6 +124,7 @@ bool unacked_look(struct unacked *u, struct unacked_look *look)
 {
     struct mono now = env_mono(u->all->env);
     look->first = look->last = 0;
+    u->looked_floor_cseq = u->floor_cseq;
     u->floor_cseq = look->floor_cseq;
     u->stray_after = UNACKED_NOTHING_WAITS;
     u->stray_last = 0;

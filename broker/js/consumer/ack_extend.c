@@ -70,7 +70,9 @@ static void await_look(struct ack_extend *x)
 static void look(struct ack_extend *x)
 {
     const struct consumer *c = x->consumer->consumer;
-    struct unacked_look found = {.extends = extends(c), .floor_cseq = c->ack_floor.cseq};
+    struct unacked_look found = {.extends = extends(c),
+                                 .acks_all = c->config.ack_policy == ACK_POLICY_ALL,
+                                 .floor_cseq = c->ack_floor.cseq};
     x->looked = env_mono(x->consumer->engine->o.env);
     x->needed = unacked_look(x->list, &found);
     x->needed |= unreadable_report_held(x->consumer);

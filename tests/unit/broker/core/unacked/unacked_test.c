@@ -279,6 +279,35 @@ static void a_stray_stands_for_its_sender_and_for_unlisted_deliveries(void **sta
     assert_false(unacked_waits(t.list, 14) || unacked_waits(t.list, 16));
 }
 
+static uint64_t first_waiting_above(uint64_t floor_cseq, bool acks_all)
+{
+    struct unacked_look found = {.extends = true, .acks_all = acks_all, .floor_cseq = floor_cseq};
+    (void)unacked_look(t.list, &found);
+    return first_waiting();
+}
+
+static void settled_duplicates_keep_their_place_in_the_queue(void **state)
+{
+    (void)state;
+    deliver(0, 1, 20);
+    assert_true(unacked_acked(t.list, t.senders[0], 1, false));
+    (void)first_waiting_above(10, false);
+    assert_int_equal(first_waiting_above(10, false), 3);
+    (void)first_waiting_above(10, true);
+    assert_int_equal(first_waiting_above(10, true), 12);
+}
+
+static void strays_give_the_oldest_pending_delivery_its_turn(void **state)
+{
+    (void)state;
+    for (uint64_t cseq = 1; cseq <= 5; cseq++)
+        unacked_stray(t.list, &(struct unacked_stray){t.senders[0], cseq, true, false, 20});
+    assert_int_equal(first_waiting_above(5, false), 2);
+    assert_int_equal(first_waiting_above(5, false), 7);
+    unacked_stray(t.list, &(struct unacked_stray){t.senders[0], 2, false, false, 20});
+    assert_int_equal(first_waiting_above(5, false), 2);
+}
+
 static void a_disputed_delivery_is_nobodys_loss(void **state)
 {
     (void)state;
@@ -361,6 +390,8 @@ int main(void)
         TEST(an_early_ack_leaves_the_queue_waiting),
         TEST(a_second_ack_settles_nothing),
         TEST(a_stray_stands_for_its_sender_and_for_unlisted_deliveries),
+        TEST(settled_duplicates_keep_their_place_in_the_queue),
+        TEST(strays_give_the_oldest_pending_delivery_its_turn),
         TEST(a_disputed_delivery_is_nobodys_loss),
         TEST(a_slowed_workers_report_makes_its_deliveries_wait),
         TEST(a_watcher_and_its_successors_take_bounded_memory),
