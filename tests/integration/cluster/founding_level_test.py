@@ -53,6 +53,9 @@ def test_a_released_cluster_that_never_left_level_1_serves_without_a_founder(env
     last.start(wait=False)
     servers.eventually(lambda: "Cluster formed" in last.log(), 30, "the founding", every=0.001)
     last.kill()
+    for node in running:
+        servers.eventually(lambda node=node: "Cluster formed" in node.log(), 30, "the founding", every=0.001)
+        node.login("sys", "sys").close()  # The node logs the founding before it stores it, and answers only after.
     running.kill()
     for node in running:
         node.binary = env.binary
